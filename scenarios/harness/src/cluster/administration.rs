@@ -76,13 +76,13 @@ impl<A> Cluster<A> {
 }
 
 impl Cluster {
-    /// Adds work that an operator may start at any time, such as a compaction. Each seed draws its rate, and faults strike
-    /// during it. `action` gets the number of a server of the first group. If it returns [`OpError::Refused`], the other
-    /// servers are asked.
+    /// Adds work that an operator may start at any time, such as a compaction. Each seed draws its rate, and faults
+    /// strike during it. `action` gets the number of a server of the first group. If it returns [`OpError::Refused`],
+    /// the other servers are asked.
     ///
-    /// It may fail, as long as it succeeds in some run. After three seconds, or the [`timeout`](Cluster::timeout) if that
-    /// is longer, it is cancelled. It is then repeated after the storm, and must end. If it can be repeated without
-    /// faults, it must also succeed after them.
+    /// It may fail, as long as it succeeds in some run. After three seconds, or the [`timeout`](Cluster::timeout) if
+    /// that is longer, it is cancelled. It is then repeated after the storm, and must end. If it can be repeated
+    /// without faults, it must also succeed after them.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -95,7 +95,8 @@ impl Cluster {
         self.with_action(name, action)
     }
 
-    /// Lets the servers of the first group leave and join during the storm. `change` asks the member with the given number.
+    /// Lets the servers of the first group leave and join during the storm. `change` asks the member with the given
+    /// number.
     ///
     /// It is repeated on one member after the other. It must return `Ok` only when the change is committed, and also if
     /// an earlier attempt has already made it. The servers that have left join again after the storm.
@@ -131,6 +132,7 @@ impl Cluster {
         limit.inspect(|limit| self.stage.context().faults.set_max_actions(*limit));
         self.stage.context().faults.raise_action_timeout(self.pace.timeout);
         for (index, NamedAction { name, function }) in actions.iter().enumerate() {
+            // Changes of members are actions too, so their names are taken.
             if actions[..index].iter().any(|it| it.name == *name)
                 || members.is_some() && MemberChange::named(name).is_some()
             {
@@ -165,6 +167,7 @@ fn number(servers: &[NodeId], server: NodeId) -> u64 {
     1 + servers.iter().position(|it| *it == server).expect("only the first group has actions") as u64
 }
 
+/// Wraps the user's function as an action, which runs on a task of its own until its timeout.
 fn perform(function: OnServer<()>, servers: Vec<NodeId>) -> PerformAction {
     Rc::new(move |server, limit| {
         let attempt = function(number(&servers, server));

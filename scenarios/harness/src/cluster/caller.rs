@@ -143,6 +143,7 @@ impl CallTask {
         let (sender, result) = oneshot::channel();
         _ = jobs.unbounded_send(Box::pin(async move { _ = sender.send(timeout(limit, work).await.ok()) }));
         let result = timeout(limit.saturating_add(GRACE), result).await.ok()?.ok()?;
+        // Only a task that has reported back is used again.
         self.jobs = Some(jobs);
         result
     }
@@ -160,8 +161,8 @@ fn start_task() -> mpsc::UnboundedSender<LocalBoxFuture<'static, ()>> {
 /// `?` converts any other error to [`OpError::Other`], so its outcome counts as unknown, which is always safe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OpError {
-    /// The operation has certainly had no effect, for example because the server is not the leader. The client tries it on
-    /// the next server.
+    /// The operation has certainly had no effect, for example because the server is not the leader. The client tries it
+    /// on the next server.
     Refused,
     /// The operation may have taken effect, or may still do so.
     Unknown,

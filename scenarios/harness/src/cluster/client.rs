@@ -22,8 +22,8 @@ const STARTUP_PAUSE: Duration = Duration::from_millis(100);
 /// The longest timeout of a request in `survey`. It is short, because the storm waits for these requests.
 const SURVEY_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The share of operations before which a client switches to the next server. A client that kept to a working server would
-/// rarely meet one that has been deposed.
+/// The share of operations before which a client switches to the next server. A client that kept to a working server
+/// would rarely meet one that has been deposed.
 const SWITCH_PERCENT: u64 = 50;
 
 /// What the clients of a run share.
@@ -68,8 +68,8 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
         self.last_error.clone()
     }
 
-    /// Repeats a read until it is answered. The storm begins when every client has had an answer, so servers need no test of
-    /// their readiness.
+    /// Repeats a read until it is answered. The storm begins when every client has had an answer, so servers need no
+    /// test of their readiness.
     pub(super) async fn wait_for_answer(&mut self, limit: Duration) {
         let stream = self.shared.stage.world().stream("workload/probes");
         loop {
@@ -177,6 +177,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
                 self.move_on();
             }
             left -= 1;
+            // Only an operation that has certainly had no effect may be tried on another server.
             if error.ending != OpEnding::Failed {
                 break error.ending;
             } else if left == 0 {
@@ -198,6 +199,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
     type Op = Op;
 
     fn next(&mut self, random: u64, bias: Bias) -> Op {
+        // Inverting `random` keeps this choice apart from the generator's.
         if !bias.keeps_server && SmallRng(!random).percent(SWITCH_PERCENT) {
             self.move_on();
         }
@@ -245,6 +247,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
     ) -> Option<RehearsalStep> {
         let op = self.shared.workload.generator.borrow_mut().probe(&probe.task, random);
         let Some(op) = op else {
+            // Tell the check of the recovery that the workload has no such operation.
             self.shared.meter.with(|availability| availability.skip(probe));
             return None;
         };

@@ -41,8 +41,8 @@ impl Cluster {
     /// Starts `count` linked processes for a library that has no server. At every start, `open` gets the number of the
     /// node and returns a handle, such as an open database. They become the first group.
     ///
-    /// The functions of `run`, `setup`, `action` and so on then run in that process, and get the handle. Each call has a
-    /// thread of its own, so it may block. If the process dies during an operation, the outcome is unknown. A
+    /// The functions of `run`, `setup`, `action` and so on then run in that process, and get the handle. Each call has
+    /// a thread of its own, so it may block. If the process dies during an operation, the outcome is unknown. A
     /// [graceful restart](Kind::Restarts) waits for the calls, and then drops or [closes](Cluster::close) the handle.
     /// The tokio runtime then shuts down, so a thread that still uses its timers panics.
     ///
@@ -69,6 +69,7 @@ impl Cluster {
             let (open, library, host) = (open.clone(), shared.clone(), format!("{group}{number}"));
             async move { library.serve(&host, number, open(number)).await }
         });
+        // Move the new group to the front, since clients talk to the first.
         cluster.groups.rotate_right(1);
         let access =
             Embedded { stage: cluster.stage.clone(), nodes: cluster.groups[0].nodes.clone(), library };
@@ -109,7 +110,8 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         self.with_setup(async move |server| step(server, ()).await)
     }
 
-    /// Adds work that an operator may start at any time, such as a compaction. It follows the rules for a remote action.
+    /// Adds work that an operator may start at any time, such as a compaction. It follows the rules for a remote
+    /// action.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -202,6 +204,7 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         cluster.run_with(workload, connect, call).await;
     }
 
+    /// Adds graceful restarts if the test has a `close`, and removes network faults if there is only one node.
     fn effective_weather(&self, has_peers: bool) -> Weather {
         let closes = self.access.library.close.get().is_some();
         let weather = if closes { self.weather.with(Kind::Restarts) } else { self.weather };

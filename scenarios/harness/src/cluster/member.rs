@@ -58,6 +58,7 @@ pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> 
             let names = [cluster.stage.world().name(id), group.name.clone()];
             unknown.retain(|name| !names.contains(name));
             let may_be_idle = names.iter().any(|name| cluster.idle.contains(name));
+            // Only the first group is checked for convergence.
             let state = cluster.state.clone().filter(|_| index == 0);
             members.push(Rc::new(RustServer {
                 id,

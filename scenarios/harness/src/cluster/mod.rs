@@ -49,7 +49,8 @@ pub use crate::workloads::store::{Feature, StoreOp, StoreReply};
 pub use crate::workloads::transactions::TxnOp;
 use crate::{Stage, Weather};
 
-/// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start at once.
+/// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start
+/// at once.
 const RECOVERY: Duration = Duration::from_secs(1);
 
 /// The claim that is reported as violated if the test itself is set up wrongly.
@@ -62,8 +63,8 @@ pub struct Remote;
 /// A cluster test that is being set up. [`Stage::cluster`] creates it, and [`run`](Cluster::run) performs it.
 ///
 /// Each call of [`nodes`](Cluster::nodes), [`processes`](Cluster::processes), [`executables`](Cluster::executables) or
-/// [`servers`](Cluster::servers) adds a *group* of servers that replicate the same data. All groups get faults, and the clients
-/// talk to the first.
+/// [`servers`](Cluster::servers) adds a *group* of servers that replicate the same data. All groups get faults, and the
+/// clients talk to the first.
 #[must_use = "`run` performs the test"]
 pub struct Cluster<A = Remote> {
     access: A,
@@ -140,8 +141,8 @@ impl Stage {
 }
 
 impl<A> Cluster<A> {
-    /// Starts `count` linked processes, which run unmodified Rust code. With the `name` `"n"`, their host names are `n1`, `n2`
-    /// and so on. `main` gets that number at every start, and may be async or not.
+    /// Starts `count` linked processes, which run unmodified Rust code. With the `name` `"n"`, their host names are
+    /// `n1`, `n2` and so on. `main` gets that number at every start, and may be async or not.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -320,8 +321,8 @@ impl Cluster {
         self.with_setup(step)
     }
 
-    /// Adds a check that `state` comes to return the same for all servers of the first group after the final reads. It gets
-    /// the number of a server, and should return that server's own copy of the data, or a hash of it.
+    /// Adds a check that `state` comes to return the same for all servers of the first group after the final reads. It
+    /// gets the number of a server, and should return that server's own copy of the data, or a hash of it.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -353,8 +354,8 @@ impl Cluster {
 
     /// Runs the test. `call` performs one operation on the server with the given number, and runs on a client's node.
     ///
-    /// Clients choose among the servers, and try the next one if an operation is refused. So `call` needs neither retries,
-    /// nor a timeout, nor a search for the leader.
+    /// Clients choose among the servers, and try the next one if an operation is refused. So `call` needs neither
+    /// retries, nor a timeout, nor a search for the leader.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -384,9 +385,9 @@ impl Cluster {
             .await;
     }
 
-    /// Does the same as [`run`](Cluster::run), for clients that keep a connection or a session. `connect` opens one to the
-    /// server with the given number. A client has at most one for each server, and drops it after any error,
-    /// unless you call [`keep_sessions`](Cluster::keep_sessions).
+    /// Does the same as [`run`](Cluster::run), for clients that keep a connection or a session. `connect` opens one to
+    /// the server with the given number. A client has at most one for each server, and drops it after any error, unless
+    /// you call [`keep_sessions`](Cluster::keep_sessions).
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;

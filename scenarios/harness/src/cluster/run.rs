@@ -47,6 +47,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     let workload =
         or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
             .await;
+    // Clients that exist already are the story's own, as opposed to those started below.
     cluster.stage.context().clients.mark_administrators();
     for step in &cluster.setup {
         test.set_up(step).await;
@@ -101,6 +102,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
 }
 
 fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePlan {
+    // A plain workload has a built-in check, and no operation that may wait for another.
     let is_plain = !workload.may_block && workload.rules.own_claim.is_none();
     let spikes = match cluster.connections {
         // Each overlap of operations can multiply the states of a user's model, such as a queue.
@@ -339,6 +341,7 @@ impl ClusterFrontEnd for ClusterTest {
         // After the storm, only the story itself can keep a server down.
         let was_stopped =
             |node| !world.is_up(node) || world.is_paused(node) || ending_of(world, node).is_some();
+        // Any further client was started by the story, and may act as an administrator.
         self.stage.context().clients.client_nodes().count() > self.clients.len()
             || self
                 .server_nodes()

@@ -148,6 +148,7 @@ impl RunHistory {
         let client = self.client_of(call);
         let number = self.checked.borrow_mut().number(&client);
         let text = &self.latest.borrow()[&client].text;
+        // In this format, a failed operation stays out of the digest, to which `client_event` would add it.
         if self.rules.has_typed_format && self.operation(call).has_failed() {
             count_operation(number, event);
             trace::operation(number, 0, event, text);
@@ -157,6 +158,7 @@ impl RunHistory {
         self.note_change(call);
     }
 
+    /// Drops the cached results that this call makes stale.
     fn note_change(&self, call: OpenCall) {
         if call.purpose != Purpose::Probe(ProbeLog::InTrace) {
             self.failures.take();
@@ -225,6 +227,7 @@ impl RunHistory {
         self.failures.borrow_mut().insert(failures).is_empty()
     }
 
+    /// Takes the cached failures, or else checks the history and records the result in the evidence.
     fn take_failures(&self, is_complete: bool) -> Vec<Failure> {
         if let Some(failures) = self.failures.take() {
             return failures;
@@ -252,6 +255,7 @@ impl RunHistory {
         })
         .record(&self.stage, &self.rules);
         if failures.is_empty() && self.rules.has_typed_format {
+            // If the story has another history that is violated, `--history` exports that one.
             self.stage.context().evidence.prefer_violated_history();
         }
         failures

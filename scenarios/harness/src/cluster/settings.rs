@@ -34,8 +34,8 @@ impl<A> Cluster<A> {
         self
     }
 
-    /// Sets the text that a server prints or logs when it becomes the leader, so that faults can strike it at that moment.
-    /// Without it, the server that sends the most counts as the leader.
+    /// Sets the text that a server prints or logs when it becomes the leader, so that faults can strike it at that
+    /// moment. Without it, the server that sends the most counts as the leader.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -47,7 +47,8 @@ impl<A> Cluster<A> {
         Cluster { leader_line: Some(text), ..self }
     }
 
-    /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within `limit`.
+    /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within
+    /// `limit`.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -60,7 +61,8 @@ impl<A> Cluster<A> {
         Cluster { progress: Some(limit), ..self }
     }
 
-    /// Sets what happens if a key, a server, a client, an operation or an action works without faults and not after them.
+    /// Sets what happens if a key, a server, a client, an operation or an action works without faults and not after
+    /// them.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;

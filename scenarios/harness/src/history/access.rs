@@ -78,6 +78,7 @@ pub(crate) fn is_refusal(operation: &Operation) -> bool {
     operation.answer().is_some_and(|answer| {
         let result = answer.get("result").and_then(Value::name);
         let is_conditional = matches!(Verb::of(&operation.f), Verb::CompareAndSet | Verb::Transfer);
+        // `version` and `no-key` are the results with which a versioned store rejects a put.
         answer.get("ok") == Some(&Value::Bool(false))
             || is_conditional && *answer == Value::Bool(false)
             || matches!(result, Some("version" | "no-key"))

@@ -37,6 +37,7 @@ pub(super) fn is_possible(history: &[Operation], changes: &[usize], read: &KeyAc
     let is_read = |it: &&Operation| {
         it.f == "read" && it.answer().is_some() && it.key.as_ref().map(canonical) == read.key
     };
+    // The first read gives the opening balances. If it is a final one, there is nothing to compare with.
     let first =
         history.iter().filter(is_read).min_by_key(|read| read.returned_at()).filter(|read| !read.is_final)?;
     let before = balances(first.answer()?)?;

@@ -123,6 +123,7 @@ impl IndexedOp {
                     ValueEffect::Put(text_of(value.items().and_then(<[_]>::last).unwrap_or(value)))
                 }
                 Verb::Add => ValueEffect::Add(text_of(value)),
+                // Without an element, it deletes the whole key.
                 Verb::Remove if *value == Value::Nil => ValueEffect::Put(Text::default()),
                 Verb::Remove => ValueEffect::Remove(Some(text_of(value))),
                 Verb::Transfer | Verb::Other => ValueEffect::Opaque,
@@ -138,6 +139,8 @@ pub(super) fn text_of(value: &Value) -> Text {
     canonical(value).into()
 }
 
+/// Returns what an operation has read, and then what it has changed. A dequeue or a pop holds `None` if it has no
+/// answer, and `Some(None)` if it has found nothing.
 fn effects_of(key: Option<&str>, role: Role<'_>, is_answered: bool) -> Vec<KeyEffect> {
     let text = |value: Option<&str>| Text::from(value.unwrap_or_default());
     let seen = match role {

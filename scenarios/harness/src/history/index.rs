@@ -133,6 +133,7 @@ impl IndexedRead {
     /// Returns how often the result contains `value`: as its base if `is_put`, and otherwise as an addition.
     pub(crate) fn occurrences(&self, value: &str, is_put: bool) -> usize {
         match &self.seen {
+            // The text could not be split into writes, so search it.
             ReadValue::Value(text) if !self.is_written && !is_put => text.matches(value).count(),
             ReadValue::Value(text) if is_put => {
                 usize::from(text == value || self.bases.iter().any(|it| it == value))
@@ -243,6 +244,7 @@ impl KeyHistory {
         };
         let puts = self.put_lengths.iter().copied().filter(|length| is_written(text.get(..*length), true));
         let base_lengths = Vec::from_iter(puts.chain([0]));
+        // First find the offsets that a base and suffixes can reach, then keep the parts that lead to the end.
         let mut is_reached = vec![false; text.len() + 1];
         base_lengths.iter().for_each(|length| is_reached[*length] = true);
         let mut suffixes = Vec::new();
@@ -312,6 +314,7 @@ impl KeyHistory {
     ) -> impl Iterator<Item = &'a IndexedWrite> {
         let first = self.writes.partition_point(|write| Some(write.span.call) <= read.based_at);
         let begun = self.writes[first..].iter().take_while(move |write| write.span.call < time);
+        // A value that was added `n` times must occur `n` times, except in a set.
         let mut due = FxHashMap::<Text, usize>::default();
         begun.filter(move |write| write.visible_at < time && self.would_show(read, write)).filter(
             move |write| {

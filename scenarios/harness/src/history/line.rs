@@ -29,6 +29,7 @@ fn operation(fields: &Fields, answer: Option<Edn>) -> Operation {
         "cas" if fields.contains_key("from") => Edn::List(vec![field("from"), field("value")]),
         "scan" => Edn::List(vec![field("from"), field("to")]),
         _ if fields.contains_key("txn") => field("txn"),
+        // A transfer has several arguments, so its value is the whole request.
         _ if fields.contains_key("amount") && field("value") == Edn::Nil => {
             Edn::from(&Value::Object(without_answer(fields)))
         }
@@ -114,6 +115,7 @@ pub fn object(operation: &Operation, clients: &ClientNames, rules: &CheckRules) 
         let kind = match operation.outcome {
             Outcome::Ok { .. } => "ok",
             Outcome::Failed { .. } => "fail",
+            // Jepsen's name for an unknown outcome.
             Outcome::Unknown => "info",
         };
         fields.push(pair("type", Edn::Text(kind.to_owned())));

@@ -74,6 +74,7 @@ impl CheckRules {
             _ => return None,
         }
         let order = match self.level {
+            // At these levels, the checker itself notices a lost write.
             Level::Linearizable
             | Level::Convergence
             | Level::StrictSerializable
@@ -127,8 +128,8 @@ impl DueWrites {
         accesses(read).iter().any(|it| it.verb == Verb::Read && !self.missed(history, read, it).is_empty())
     }
 
-    /// Returns the indices of the acknowledged writes that a final read misses. A wrong counter or balance does not show
-    /// which are missing, so all those of its key are returned.
+    /// Returns the indices of the acknowledged writes that a final read misses. A wrong counter or balance does not
+    /// show which are missing, so all those of its key are returned.
     fn missed(&self, history: &[Operation], reader: &Operation, read: &KeyAccess<'_>) -> BTreeSet<usize> {
         let Some(key) = self.index.keys.get(&read.key.as_ref().map(Text::from)) else {
             return BTreeSet::new();
@@ -138,6 +139,7 @@ impl DueWrites {
         let possible = || key.writes.iter().filter(|write| !write.span.has_failed);
         let all =
             || Vec::from_iter(possible().map(|write| write.operation).chain(key.opaque.iter().copied()));
+        // Returns the writes that `counts` accepts and that `seen` lacks, as if the read had followed them all.
         let lacking = |seen, counts: &dyn Fn(&IndexedWrite) -> bool| {
             let read = key.read(history.len(), OpSpan { end: None, ..OpSpan::of(reader) }, seen);
             Vec::from_iter(key.missed(&read, NEVER).filter(|it| counts(it)).map(|it| it.operation))
@@ -175,8 +177,10 @@ impl DueWrites {
 impl WriteOrder {
     /// Returns whether a write, which began after all writes of `value` had ended, must have replaced that value.
     fn must_replace(self, key: &KeyHistory, write: &IndexedWrite, value: &Text) -> bool {
+        // `true` selects the puts of the value, as opposed to appends.
         let sources = key.writes_of(value, true);
-        // Equal values prove that a transaction has read a write only if the value was written once, and is not the initial one.
+        // Equal values prove that a transaction has read a write only if the value was written once, and is not the
+        // initial one.
         let has_read = sources.len() == 1 && !value.is_empty() && write.observed.as_ref() == Some(value);
         sources.iter().all(|source| match self {
             WriteOrder::Unknown => false,

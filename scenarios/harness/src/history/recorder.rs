@@ -33,7 +33,8 @@ impl<O> Recorder<O> {
         self.latest
     }
 
-    /// Returns the number of a client. A new one that is named `c3` gets 3 if that is free, and any other the lowest free one.
+    /// Returns the number of a client. A new one that is named `c3` gets 3 if that is free, and any other the lowest
+    /// free one.
     pub fn number(&mut self, client: &str) -> u64 {
         number_in(&mut self.clients, client)
     }
@@ -60,7 +61,8 @@ impl Recorder {
         self.operations.len() - 1
     }
 
-    /// Replaces a call with the whole operation, whose answer may have supplied further arguments. Returns the time of its end.
+    /// Replaces a call with the whole operation, whose answer may have supplied further arguments. Returns the time of
+    /// its end.
     pub fn end(&mut self, index: usize, mut ended: Operation, now: Duration) -> u64 {
         let time = self.timestamp(now);
         if let Outcome::Ok { at, .. } | Outcome::Failed { at } = &mut ended.outcome {
@@ -99,6 +101,7 @@ impl Recorder {
     /// Returns the number of the client or the session that `name_in_file` has named.
     pub fn number_from_file(&mut self, name: &str) -> u64 {
         match name.split_once(SESSION_MARK).map(|(client, session)| (client, session.parse())) {
+            // The bound keeps the number of the session from overflowing.
             Some((client, Ok(session))) if number_in_name(client).is_some_and(|it| it < 1 << 20) => {
                 self.session(client, session)
             }

@@ -83,6 +83,7 @@ impl CheckRules {
 
     /// Returns whether `allow` may name an anomaly: one of the checker's, or `Lost` or `Diverged` from the final reads.
     pub fn can_allow(&self, kind: Kind) -> bool {
+        // `due_writes` is `Some` for any history if these rules compare the final reads with the writes.
         let has_final_reads = self.own_workload().is_some() || self.due_writes(&[]).is_some();
         self.has_anomaly(kind) || matches!(kind, Kind::Lost | Kind::Diverged) && has_final_reads
     }

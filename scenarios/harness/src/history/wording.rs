@@ -47,6 +47,7 @@ impl CheckRules {
         self.level == Level::Linearizable && self.claimed_workload().is_none()
     }
 
+    /// Returns the name of the check, as a violation states it.
     fn oracle(&self) -> &'static str {
         if self.producer == Producer::Maelstrom {
             ViolationKind::Claim.name()

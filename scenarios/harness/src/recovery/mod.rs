@@ -198,6 +198,7 @@ impl Availability {
         }
     }
 
+    /// Returns whether an attempt counts as a plain read or write, as all do but built-in extras such as `cas`.
     fn is_plain(&self, attempt: &Attempt) -> bool {
         self.scope.category_of(&attempt.name).is_none_or(|category| category == OpCategory::Custom)
     }
@@ -230,6 +231,7 @@ impl Availability {
         row.and_then(|row| row.participants.get(&participant.name)).unwrap_or(AttemptCounts::NONE)
     }
 
+    /// Counts the participants that work. Those with the same servers count once, and `All` ignores optional ones.
     fn share(&self, capability: &Capability, works: fn(&AttemptCounts) -> bool) -> WorkingShare {
         let (mut working, mut is_all) = (Vec::new(), true);
         for participant in self.scope.asked_for(capability) {
@@ -254,6 +256,7 @@ impl Availability {
 
     /// Returns whether writes have worked, and none has since the recovery.
     pub fn lacks_write(&self) -> bool {
+        // Whether at least one client can write without faults.
         let in_baseline =
             self.baseline.share_of(&Capability::Clients(RequestKind::Write)) > Some(WorkingShare::Only(0));
         (self.writes.successes > 0 || in_baseline) && !self.writes.has_recovered

@@ -39,6 +39,7 @@ impl Availability {
     /// failure of all writes, or at most one outage of clients or servers and one of a key.
     pub fn outages(&self) -> Vec<Outage> {
         if self.lacks_write() && self.writes.tries >= MIN_TRIES {
+            // `may_refuse` says that a disk has failed, after which a correct system may refuse writes.
             let prevents_pass = !self.may_refuse || self.policy == PartialOutages::Fail;
             let error = self.writes.last_error.clone();
             return vec![Outage { gap: MissingEvidence::NoWriteAfterRecovery, prevents_pass, error }];
@@ -109,6 +110,7 @@ impl Availability {
         all
     }
 
+    /// Returns an outage if fewer participants have the capability than in the baseline.
     fn outage(&self, Measurement { capability, share }: &Measurement) -> Option<Outage> {
         let expected = self.baseline.share_of(capability).filter(|expected| expected > share)?;
         let failing = self.failing(capability);
@@ -125,6 +127,7 @@ impl Availability {
             Capability::Clients(RequestKind::Write) => fewer(Ability::ClientWrites, names),
             Capability::Servers(RequestKind::Operation(name))
             | Capability::Clients(RequestKind::Operation(name)) => {
+                // Roles cannot explain that it fails for every client. But a user's own operation may fail by design.
                 is_certain |= *share == WorkingShare::Only(0) && matches!(capability, Capability::Clients(_));
                 is_certain &= self.scope.category_of(name) != Some(OpCategory::Custom);
                 MissingEvidence::OperationStaysBroken { name: name.clone(), names }

@@ -104,6 +104,7 @@ impl ProbeRounds {
         let writes = Capability::Clients(RequestKind::Write);
         for capability in scope.capabilities() {
             let mut participants = scope.asked_for(&capability);
+            // Those with the latest answers come first, since they probably have a role such as leader.
             participants.order_by_key(|participant| {
                 Reverse(availability.answered_at.get(&participant.name).copied())
             });
@@ -230,7 +231,9 @@ impl Availability {
         };
         match capability {
             Capability::Clients(RequestKind::Write) if self.lacks_write() => true,
+            // While all writes fail, nothing else is worth asking.
             _ if self.lacks_write() && self.writes.is_suspect() => false,
+            // Further kinds of operations wait until a plain read or write works for this participant.
             Capability::Servers(RequestKind::Operation(_)) if !is_serving(Capability::Servers) => false,
             Capability::Clients(RequestKind::Operation(_)) if !is_serving(Capability::Clients) => false,
             // The system answers, but declines each write that the workload can draw.
@@ -239,6 +242,7 @@ impl Availability {
                 Some(expected) => self.share(capability, |attempts| attempts.has_recovered) < expected,
                 // Ask each remaining participant once, because even a request that a follower ignores may crash it.
                 None if self.are_roles_filled(capability) => attempts.tries == 0,
+                // A client that searches for the leader gets one attempt for each server.
                 None if self.may_seek_leader(capability)
                     && attempts.tries < self.scope.servers.len() as u64 =>
                 {

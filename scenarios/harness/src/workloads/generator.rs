@@ -92,6 +92,7 @@ impl Generator {
         }
     }
 
+    /// Draws an operation for the client with the index `worker`.
     pub fn next(&mut self, worker: usize, random: u64) -> Op {
         let rng = &mut SmallRng(random);
         self.operations += 1;
@@ -281,6 +282,7 @@ impl Generator {
         let group = worker / (2 * nodes);
         let slot = group * LIVE_REGISTERS + self.one_of(LIVE_REGISTERS, rng);
         let ActiveKey { key, expected, .. } = self.take(slot, REGISTER_WEIGHT);
+        // The last group may have too few clients for that split, so each of them both reads and writes.
         let is_whole = (group + 1) * 2 * nodes <= self.settings.clients;
         let reads = if is_whole { worker % (2 * nodes) < nodes } else { self.reads(rng) };
         if reads {
@@ -298,6 +300,7 @@ impl Generator {
             _ if !has_cas => None,
             0 => None,
             1 if self.values == Values::Distinctive => {
+                // One of the values that were written last.
                 Some(distinctive(self.serial.saturating_sub(1 + rng.below(VALUES)).max(1)))
             }
             1 => Some(rng.below(VALUES)),
@@ -334,6 +337,7 @@ impl Generator {
             let slot = self.slot(rng);
             let reads = match is_read_only {
                 Some(true) => true,
+                // A transaction that must write does so at least in its last step.
                 Some(false) if index + 1 == length => false,
                 _ => rng.below(2) == 0,
             };

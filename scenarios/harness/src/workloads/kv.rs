@@ -65,6 +65,7 @@ impl Codec<KvOp, Option<String>> for KvCodec {
 
     fn answered(&self, op: &KvOp, reply: &Option<String>) -> Result<Operation, &'static str> {
         let found = if matches!(op, KvOp::Get { .. }) { reply.clone() } else { None };
+        // The recorder replaces the 0 with the time of the reply.
         Ok(self.request(op).ok(0, found.map_or(Value::Nil, Value::Text)))
     }
 
@@ -73,6 +74,7 @@ impl Codec<KvOp, Option<String>> for KvCodec {
     }
 }
 
+/// Creates an operation on one key. Its client and its time are 0 until it is recorded.
 pub(super) fn request(name: &str, key: &str, value: Value) -> Operation {
     let mut operation = Operation::new(0, name, value, 0);
     operation.key = Some(Value::Text(key.to_owned()));

@@ -41,6 +41,7 @@ impl Codec<ListOp, Vec<u64>> for ListCodec {
             }
             ListOp::Append { .. } => Value::Nil,
         };
+        // The recorder replaces the 0 with the time of the reply.
         Ok(self.request(op).ok(0, answer))
     }
 

@@ -146,6 +146,7 @@ impl Generate<LogOp, Vec<Message>> for LogGenerator {
 
 pub(crate) struct LogCodec;
 
+// The zeros stand for the client and the times, which the recorder fills in.
 impl Codec<LogOp, Vec<Message>> for LogCodec {
     fn request(&self, op: &LogOp) -> Operation {
         let (LogOp::Send { key, value } | LogOp::Poll { key, offset: value }) = *op;
@@ -184,8 +185,9 @@ fn pairs(messages: &[Message]) -> Value {
     )
 }
 
-/// Returns whether an operation has the form of this module, and not that of Jepsen. A `send` has its message as its value,
-/// and the offset as its answer. A `poll` has its offset as its value, and pairs `[offset, message]` as its answer.
+/// Returns whether an operation has the form of this module, and not that of Jepsen. A `send` has its message as its
+/// value, and the offset as its answer. A `poll` has its offset as its value, and pairs `[offset, message]` as its
+/// answer.
 pub(crate) fn names_its_log(operation: &Operation) -> bool {
     operation.key.is_some()
         && matches!(operation.value, Value::Int(_))
@@ -259,6 +261,7 @@ pub(crate) fn as_sets(history: &[Operation]) -> Vec<Operation> {
             && operation.is_final
         {
             let mut messages = Vec::new();
+            // A poll from a later offset continues the previous one, which then no longer counts as a read.
             if let Some(earlier) = latest.insert(operation.client, index)
                 && *argument != Value::Int(0)
             {

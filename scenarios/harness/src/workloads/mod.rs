@@ -114,6 +114,7 @@ impl BasicGenerator {
     }
 }
 
+// All clients count as the generator's worker 0, so that they share its keys.
 impl Generate<generator::Op, ()> for BasicGenerator {
     fn next(&mut self, _: &str, random: u64, bias: Bias) -> generator::Op {
         self.generator.bias = bias;

@@ -8,8 +8,10 @@ pub enum Op {
     Echo(String),
     /// Asks for a unique ID.
     Generate,
+    /// Sends a message that all nodes must receive.
     Broadcast(u64),
     AddElement(u64),
+    /// Adds to a counter.
     AddDelta(i64),
     /// Reads a whole set or counter.
     Read,
@@ -30,11 +32,14 @@ pub enum Op {
         to: u64,
         amount: u64,
     },
+    /// A transaction, as a JSON list of steps `[verb, key, value]`. The verbs are `r`, `w` and `append`.
     Txn(Value),
+    /// Appends a message to the log `key`.
     Send {
         key: String,
         message: u64,
     },
+    /// Reads the next messages of the assigned logs.
     Poll,
     /// Sets the logs that a Kafka client polls.
     Assign(Vec<String>),
@@ -45,19 +50,25 @@ pub enum Op {
 /// Which operations are drawn.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum OpMix {
+    /// Transfers between accounts, and reads of all balances.
     Bank,
     Broadcast,
     /// Reads, writes and compare-and-sets on registers, with values from a small range.
     CasRegisters,
     Echo,
+    /// Additions to a counter that only grows, and reads.
     GCounter,
+    /// Sends and polls on append-only logs.
     Kafka,
+    /// Transactions that append to lists and read them.
     ListAppend,
     /// Only additions of unique elements. Nothing is read until the end of the run.
     OnlyAdds,
+    /// Positive and negative additions to a counter, and reads.
     PnCounter,
     /// Reads and writes on registers. Each write has a unique value.
     Registers,
+    /// Transactions that read and write registers.
     RwRegister,
     Set,
     UniqueIds,
@@ -83,8 +94,10 @@ pub struct GeneratorConfig {
     pub mix: OpMix,
     pub nodes: usize,
     pub clients: usize,
+    /// The number of keys that transactions or logs use at a time.
     pub key_count: u64,
     pub max_txn_length: u64,
+    /// The number of writes after which such a key is replaced by a fresh one.
     pub max_writes_per_key: u64,
 }
 
@@ -114,7 +127,7 @@ pub struct Bias {
     /// The percentage of operations that are read-only, or `None` for the workload's default.
     pub read_percent: Option<u64>,
     pub keys: KeySpread,
-    /// Whether to send the operation to the server that answered the previous one. Spikes set this, because switching to
-    /// a paused or partitioned server would block the client until its timeout.
+    /// Whether to send the operation to the server that answered the previous one. Spikes set this, because switching
+    /// to a paused or partitioned server would block the client until its timeout.
     pub keeps_server: bool,
 }

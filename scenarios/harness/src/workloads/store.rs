@@ -185,6 +185,7 @@ impl StoreGenerator {
     fn choose_features(&mut self) {
         if !std::mem::replace(&mut self.has_chosen_features, true) {
             let stream = World::of_this_thread().stream("workload/features");
+            // Half of the seeds keep `Clear`, and three quarters keep each other feature.
             self.features.retain(|feature| stream.below(if *feature == Feature::Clear { 2 } else { 4 }) > 0);
         }
     }
@@ -224,6 +225,7 @@ impl StoreGenerator {
         self.expected.get(&key)?.current.as_ref().map(|_| key)
     }
 
+    /// Updates `expected` as if the operation had succeeded.
     fn expect(&mut self, op: &StoreOp<u64>) {
         let current = |key: &u64| self.expected.get(key).and_then(|value| value.current.clone());
         let (key, next) = match op {
@@ -261,6 +263,7 @@ impl StoreGenerator {
     }
 }
 
+// All clients count as worker 0 of `registers`, so that they share its keys.
 impl Generate<StoreOp<u64>, ()> for StoreGenerator {
     fn next(&mut self, _: &str, random: u64, bias: Bias) -> StoreOp<u64> {
         self.choose_features();
@@ -345,6 +348,7 @@ fn short(value: Option<&String>) -> Value {
     value.map_or(Value::Nil, |value| Value::Text(abbreviate(value)))
 }
 
+// The zeros stand for the client and the times, which the recorder fills in.
 impl Codec<StoreOp, StoreReply> for StoreCodec {
     fn request(&self, op: &StoreOp) -> Operation {
         match op {

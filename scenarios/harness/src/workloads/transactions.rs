@@ -26,6 +26,7 @@ pub enum TxnOp {
 
 type Lists = Vec<Vec<u64>>;
 
+/// Converts a generated transaction, whose steps are `["append", key, element]` or `["r", key, null]`.
 pub(crate) fn typed(op: Op) -> Vec<TxnOp> {
     let Op::Txn(steps) = op else { unreachable!("{op:?} is no transaction") };
     let step = |step: &serde_json::Value| match (format!("k{}", step[1]), step[2].as_u64()) {
@@ -37,6 +38,7 @@ pub(crate) fn typed(op: Op) -> Vec<TxnOp> {
 
 pub(crate) struct TxnCodec;
 
+// The zeros stand for the client and the times, which the recorder fills in.
 impl Codec<Vec<TxnOp>, Lists> for TxnCodec {
     fn request(&self, steps: &Vec<TxnOp>) -> Operation {
         Operation::new(0, "txn", encode(steps, &[]), 0)
@@ -54,6 +56,7 @@ impl Codec<Vec<TxnOp>, Lists> for TxnCodec {
     }
 }
 
+/// Returns the steps as `[verb, key, value]`. Each read gets the next of `lists`, or nil if there is none.
 fn encode(steps: &[TxnOp], lists: &[Vec<u64>]) -> Value {
     let mut lists = lists.iter().map(|list| Value::List(list.iter().copied().map(number).collect()));
     let step = |verb: &str, key: &String, value| {

@@ -32,6 +32,7 @@ pub fn serial_of(value: u64) -> Option<u64> {
     (BASE..2 * BASE).contains(&value).then(|| scramble(value, INVERSE))
 }
 
+/// Permutes the numbers below `BASE`. The inverse factor undoes it, since the xor of 30 bits is its own inverse.
 fn scramble(number: u64, factor: u64) -> u64 {
     let product = number.wrapping_mul(factor) % BASE;
     (product ^ product >> 15) * factor % BASE

@@ -25,6 +25,7 @@ impl Phases {
         let (administrator, member_list) = (self.faults.administrator(), self.faults.member_list());
         self.await_actions(participants).await;
         for server in member_list.all(MemberStatus::Removed) {
+            // A request to leave that is still in flight could undo the join.
             if member_list.is_doubtful(server) {
                 sleep(LATE_REQUESTS).await;
             }
@@ -53,6 +54,7 @@ impl Phases {
         }
     }
 
+    /// Waits until no action runs. One that exceeds the deadline is abandoned, or else ends the run.
     pub(super) async fn await_actions(&self, participants: &Participants) {
         let is_idle = || self.faults.actions().running.is_empty();
         let end = async || {

@@ -78,6 +78,7 @@ impl ReplyTally {
         let evidence = stage.context().evidence.clone();
         stage.context().evidence.add_final_check(move || {
             let answers = answers.borrow();
+            // A rare operation is listed as unanswered even if it was never called.
             let rare = answers.rare.iter().map(|name| ((*name).to_owned(), false));
             evidence.set_operation_kinds(rare.chain(answers.was_answered.clone()));
             Vec::new()

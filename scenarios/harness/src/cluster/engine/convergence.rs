@@ -62,6 +62,7 @@ impl Phases {
                 self.record_agreement(name, &states);
                 return None;
             }
+            // If the schedule was unfair until now, it may have delayed the replicas, so the timeout restarts.
             if self.stage.use_fair_schedule() {
                 since = self.world.now();
             } else if self.world.now() - since >= self.plan.deadline {
@@ -118,6 +119,7 @@ pub fn reads_like_error(output: &str) -> bool {
     let is_among = |word: &str, all: &[&str]| all.iter().any(|it| word.eq_ignore_ascii_case(it));
     let rest = output.split_once(first).map_or("", |(_, rest)| rest);
     let value = rest.trim_start_matches(['"', '\'']).trim_start_matches([':', '=', ' ']);
+    // Fields such as `"error": ""` and `error=0` report a success.
     let is_empty_field = ["\"\"", "''", "[]", "{}"].into_iter().any(|empty| value.starts_with(empty));
     !is_empty_field
         && is_among(first, &["err", "error", "fatal", "usage", "noauth", "noperm"])

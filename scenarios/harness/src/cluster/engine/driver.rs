@@ -168,10 +168,12 @@ impl Driver {
         let (client, mut was_answered) = (self.adapters.borrow().len(), false);
         self.adapters.borrow_mut().insert(name.to_owned(), sender);
         self.busy.update(|busy| busy + 1);
+        // Draw nothing during the startup that several seeds share.
         while self.stage.context().shares_start() {
             sleep(Duration::from_millis(10)).await;
         }
         loop {
+            // Between 0.1 and 1.9 times the mean.
             let pause = pace.pause.mul_f64(0.1 + stream.below(1_800_000) as f64 / 1e6);
             let waiting =
                 IdleClient { client, pace, pause, was_answered, needs_restart: adapter.needs_restart() };
@@ -179,8 +181,10 @@ impl Driver {
             if self.is_paused.get() {
                 break;
             }
+            // `None` means a period without requests.
             let Some(bias) = bias else { continue };
             let op = adapter.next(stream.next_u64(), bias);
+            // Shrinking may leave the operation out.
             if self.stage.step_enabled(&step) {
                 let ending = adapter.perform(&op, pace.timeout).await;
                 was_answered = ending.is_answer();

@@ -9,6 +9,7 @@ impl Phases {
     /// Records when the clients finished, and whether that was before any expected fault was
     /// injected. Used for tests without a final phase.
     pub(super) fn record_end_of_clients(&self) {
+        // An unnoticed partition has blocked no message. `faults` omits it, but it counts as a fault here.
         let gap = self.world.activity(|activity| match activity.phase {
             _ if !activity.faults.is_empty()
                 || activity.has_unnoticed_partition()
@@ -26,8 +27,8 @@ impl Phases {
         }
     }
 
-    /// Requires a rare operation to succeed once per campaign rather than once per run, because all of its few attempts in
-    /// one run may time out.
+    /// Requires a rare operation to succeed once per campaign rather than once per run, because all of its few attempts
+    /// in one run may time out.
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
         self.evidence.note_operation_kind(name, is_answered);
         let event = format!("the operation `{name}` is answered");
@@ -36,6 +37,7 @@ impl Phases {
 
     /// Records an event that some run of a campaign must have. If this run lacks it, `note` says so.
     pub(super) fn require_once(&self, event: String, note: Option<String>) {
+        // A count of 0 declares the event, and `sometimes` records that it has happened.
         self.evidence.count_event(&event, 0);
         let Some(note) = note else { return self.stage.sometimes(&event) };
         self.evidence.note_missed(event);
@@ -50,6 +52,7 @@ impl Phases {
             self.record_idle_servers(participants);
         }
         let mut gaps = Vec::new();
+        // Without generated operations there were no probes, so the clients' own operations must show the recovery.
         if participants.driver.is_none() {
             self.record_unprobed_outages(participants);
             gaps.extend(

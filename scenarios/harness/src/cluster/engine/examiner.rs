@@ -45,6 +45,7 @@ impl Examiner<'_> {
     /// Repeats the examination until its result is stable, and returns the measurements on which the last two agree.
     /// `transcript` gets the requests and answers of the last one.
     pub(super) async fn measure(&self, transcript: &mut Vec<RehearsalStep>) -> Vec<Measurement> {
+        // Set the baseline aside, so that it does not decide when the probes stop.
         let baseline = std::mem::take(&mut self.availability.borrow_mut().baseline);
         let (mut previous, mut stable) = (Vec::new(), Vec::new());
         for _ in 0..MAX_EXAMINATIONS {
@@ -82,6 +83,7 @@ impl Examiner<'_> {
         if evidence.has_baseline() {
             evidence.extend_baseline(&availability.measure_recovery());
         } else if pass == RunPass::First && may_pass {
+            // A seed's first pass lists what its own baseline does not cover, for the comparison with the rehearsal.
             let is_new = |found: &Measurement| availability.baseline.share_of(&found.capability).is_none();
             let found = availability.shortfalls().into_iter().chain(availability.filled_roles());
             evidence.add_shortfalls(found.filter(is_new));
@@ -110,6 +112,7 @@ impl Examiner<'_> {
             exchange.request.insert_str(0, &format!("{}{target}: ", probe.client));
             match asked.iter().position(|other| *other == probe) {
                 Some(index) => answers[index] = exchange,
+                // The transcript omits the writes of particular keys that succeed at once.
                 None if exchange.ok && matches!(probe.task, ProbeOp::WriteKey(_)) => {}
                 None => {
                     asked.push(probe);

@@ -26,12 +26,14 @@ impl Phases {
             let mut peers = participants.servers.iter().filter(|other| other.group() == server.group());
             let has_peer = peers.any(|peer| self.has_talked(peer.id()));
             let has_port = self.stage.context().clients.has_listened(node);
+            // It should have had work if its group had some, or if it listens and the test records a history.
             let is_relevant = has_peer || has_port && self.answers.is_some();
             // A server that listens but has received no data, although others tried to reach it, cannot be a mere
             // standby. So it prevents a pass.
             if is_relevant && was_sought && has_port {
                 self.evidence.add_gap(gap);
             } else if is_relevant {
+                // It may be a standby, so the outage is not certain (`false`). By default that is only a warning.
                 self.record(vec![
                     self.meter.with(|availability| availability.partial_outage(gap, false, None)),
                 ]);

@@ -65,6 +65,7 @@ impl LoadSchedule {
         if weights.is_steady {
             return None;
         }
+        // 70% of the seeds vary their load. One decision seeds all of it, so shrinking can remove it at once.
         let rng = &mut SmallRng(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(70), 1 << 52)?);
         let bias = Bias {
             read_percent: weights.read_percent.or(rng.pick(&[None, None, Some(20), Some(60), Some(80)])?),

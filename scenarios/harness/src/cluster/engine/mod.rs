@@ -193,6 +193,7 @@ impl Phases {
             self.converge(participants).await;
         }
         self.settle(participants).await;
+        // An action has a duration only if it has run.
         if !self.faults.actions().durations.is_empty() {
             self.repeat_actions(participants, front_end).await;
             self.settle(participants).await;
@@ -205,6 +206,7 @@ impl Phases {
         self.storm_ended_at.get().is_some()
     }
 
+    /// Sets whether the history has all its final reads, which some checks require.
     fn set_complete(&self, is_complete: bool) {
         self.answers.iter().for_each(|answers| answers.borrow_mut().is_complete = is_complete);
     }
@@ -245,6 +247,7 @@ impl Phases {
             RunPass::Rehearsal { repeats, .. } => self.rehearse(participants, front_end, repeats).await,
             _ => front_end.inject_faults().await,
         }
+        // The list is empty unless the test declares changes of members.
         if self.faults.member_list().initial_size() > 0 {
             // The recovery begins when the members are back.
             self.finish_actions(participants).await;
@@ -278,6 +281,7 @@ impl Phases {
     ) {
         let mut work = pin!(work);
         while timeout(self.plan.deadline, &mut work).await.is_err() {
+            // If this replaces an unfair schedule, the work gets the whole time again.
             if !self.stage.use_fair_schedule() {
                 let witness = format!("after {}: {}", span(self.plan.deadline), describe());
                 self.evidence.stall(claim, witness, &stuck()).await;

@@ -71,7 +71,8 @@ impl Pacer {
         Pacer { stage, plan, variation: OnceCell::new() }
     }
 
-    /// Waits until a client's next operation is due. Returns how to draw it, or `None` during a period without requests.
+    /// Waits until a client's next operation is due. Returns how to draw it, or `None` during a period without
+    /// requests.
     pub(super) async fn wait(&self, waiting: IdleClient) -> Option<Bias> {
         let IdleClient { client, pace, pause, was_answered, needs_restart } = waiting;
         let (load, now) = (self.load(), self.stage.world().now());
@@ -87,6 +88,7 @@ impl Pacer {
         let contention = peaks.and_then(|it| it.until_contention(client, now, pace.pause / speed));
         let pause = contention.unwrap_or(pause / speed);
         let pause = spikes.and_then(|it| it.until_spike(client, now)).map_or(pause, |until| until.min(pause));
+        // Whether the beginning or end of a fault has cut the pause short.
         let mut is_prompted = false;
         if needs_restart || !load.follows_faults {
             sleep(if needs_restart { pause.max(RESTART) } else { pause }).await;
@@ -133,6 +135,7 @@ impl Pacer {
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
         let mut load = if lacks_writes && progress.is_some() { LoadPattern::default() } else { load };
         load.bias.read_percent = load.bias.read_percent.or(weights.read_percent);
+        // The next fault waits for many writes, so supply them quickly.
         if self.stage.context().faults.wants_writes() && !weights.is_steady {
             let bias = Bias { read_percent: weights.read_percent.or(Some(0)), ..load.bias };
             return LoadPattern { is_burst: true, is_silent: false, bias, ..load };

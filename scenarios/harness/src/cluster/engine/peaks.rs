@@ -1,7 +1,8 @@
 //! Adds short periods of heavy load to a storm.
 //!
-//! In a *spike*, the clients of a single server work without pauses, which fills logs and memtables, and keeps operations
-//! in flight when a fault strikes. During *contention*, clients use one key at the same instant, which exposes races.
+//! In a *spike*, the clients of a single server work without pauses, which fills logs and memtables, and keeps
+//! operations in flight when a fault strikes. During *contention*, clients use one key at the same instant, which
+//! exposes races.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -16,7 +17,8 @@ use crate::support::{SmallRng, WORKLOAD_PHASES};
 const PERIODS: u32 = 16;
 const MIN_PERIOD: Duration = Duration::from_millis(400);
 
-/// The most clients that take part in a round of contention. The checker may have to try each order of their operations.
+/// The most clients that take part in a round of contention. The checker may have to try each order of their
+/// operations.
 const CONTENTION_CLIENTS: usize = 6;
 
 /// How much work the spikes of one run may add.
@@ -77,6 +79,7 @@ pub(super) struct LoadPeaks {
 impl LoadPeaks {
     /// Draws the peaks of a storm that starts now. Some seeds have none, so that servers are also tested while idle.
     pub(super) fn draw(world: World, storm: Duration, limits: SpikeLimits) -> Option<Self> {
+        // 85% of the seeds have peaks. One decision seeds them all, so shrinking can remove them at once.
         let rng = &mut SmallRng(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(85), 1 << 52)?);
         Some(Self {
             start: world.now(),
@@ -98,6 +101,7 @@ impl LoadPeaks {
         let rng = &mut SmallRng(self.salt ^ u64::from(number));
         match rng.below(100) {
             drawn if drawn < self.spike_percent => {
+                // A quarter, an eighth or a sixteenth of the run's limit.
                 LoadPeriod::Spike(self.limits.operations >> (2 + rng.below(3)))
             }
             drawn if drawn < self.spike_percent + self.contention_percent => LoadPeriod::Contention,
@@ -133,12 +137,13 @@ impl LoadPeaks {
             .then(|| self.start + self.period * next - now)
     }
 
-    /// Returns the time until a client's next round of contention, if this period has any. They are one mean `pause` apart, so
-    /// they do not raise the rate of operations.
+    /// Returns the time until a client's next round of contention, if this period has any. They are one mean `pause`
+    /// apart, so they do not raise the rate of operations.
     pub(super) fn until_contention(&self, client: usize, now: Duration, pause: Duration) -> Option<Duration> {
         if client >= CONTENTION_CLIENTS || self.period(self.number_at(now)) != LoadPeriod::Contention {
             return None;
         }
+        // Rounds begin at multiples of `pause`, so that the clients meet. One that is too near is skipped.
         let rest = pause - Duration::from_nanos(now.as_nanos().checked_rem(pause.as_nanos())? as u64);
         Some(if rest < pause / 2 { rest + pause } else { rest })
     }

@@ -42,6 +42,7 @@ impl Phases {
             found.retain(|it| matches!(it.share, WorkingShare::All | WorkingShare::Only(1)));
             availability.baseline.extend(&found);
         } else {
+            // Without probes or without a rehearsal, the baseline is what works just before the first fault.
             self.meter.awaits_first_fault.set(participants.driver.is_none() || self.pass == RunPass::Only);
         }
     }
@@ -122,6 +123,7 @@ impl Phases {
         let reads = Capability::Clients(RequestKind::Read);
         match &self.pass {
             _ if self.plan.strictness.policy() == PartialOutages::Warn => false,
+            // No rehearsal is available that could show otherwise.
             RunPass::Only => true,
             RunPass::Second(baseline) => baseline.share_of(&reads) == Some(WorkingShare::All),
             _ => self.meter.with(|it| it.baseline.share_of(&reads)) == Some(WorkingShare::All),
@@ -139,7 +141,9 @@ impl Phases {
                 .retain(|it| it.capability == Capability::Clients(RequestKind::Write));
             availability.outages()
         });
+        // `have_last_writes_failed` covers the failure of all writes.
         outages.retain(|outage| outage.gap != MissingEvidence::NoWriteAfterRecovery);
+        // A silent server counts only in a test that records a history.
         outages.extend(self.silent_server(participants).filter(|_| self.answers.is_some()));
         self.record(outages);
     }
@@ -158,6 +162,7 @@ impl Phases {
                 self.evidence.note(gap.warning());
                 return None;
             } else if self.world.now() >= give_up_at {
+                // The outage is certain (`true`), since the call has nothing to wait for.
                 return Some(self.meter.with(|availability| availability.partial_outage(gap, true, None)));
             }
             sleep(POLL).await;
@@ -178,6 +183,7 @@ impl Phases {
         let mut servers = participants.servers.iter().zip(self.received_in_storm.borrow().clone());
         let (server, _) = servers.find(|(server, received)| is_silent(server.as_ref(), *received))?;
         let gap = MissingEvidence::SilentSinceRestart { name: self.world.name(server.id()) };
+        // The outage is not certain (`false`), so by default it is only a warning.
         Some(self.meter.with(|availability| availability.partial_outage(gap, false, None)))
     }
 

@@ -65,6 +65,7 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
             suspicious.contains(&(world.now() - *first))
                 && !stage.context().clients.waits_for_removed_steps(*first)
         }) && !faults.has_wrong_clock();
+        // A freeze lasts only until the next poll, unless it is renewed below.
         faults.unfreeze();
         if waited < limit && !is_suspicious || running.is_empty() {
             continue;
@@ -118,6 +119,7 @@ fn connected_majority(
     working: &[&Rc<dyn Server>],
     are_connected: &dyn Fn(NodeId, NodeId) -> bool,
 ) -> Option<Vec<NodeId>> {
+    // Collects mutually connected servers greedily, beginning at the index `first`.
     let around = |first: usize| {
         let mut connected = Vec::new();
         for node in working[first..].iter().chain(&working[..first]).map(|it| it.id()) {

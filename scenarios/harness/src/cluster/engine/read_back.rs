@@ -24,6 +24,7 @@ impl Phases {
         participants: &Participants,
         front_end: &dyn ClusterFrontEnd,
     ) -> Option<bool> {
+        // Without a driver, no operations are generated, so there are no final reads to make.
         let Some(driver) = &participants.driver else {
             self.recover(participants).await?;
             self.converge(participants).await;
@@ -53,6 +54,7 @@ impl Phases {
             // Unless a restart follows, mark the history as complete now, because a probe may end the run.
             self.set_complete(restart.is_none());
             if restart.is_some() {
+                // The reads so far become ordinary ones, since another round follows the restart.
                 self.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
                 front_end.reopen_history();
             }
@@ -64,6 +66,7 @@ impl Phases {
                 Some(restart) if has_recovered => {
                     self.restart(participants, driver, front_end, &restart).await?
                 }
+                // The probes have failed, so skip the restart. The reopened history still needs its final reads.
                 Some(_) => {}
                 None => break,
             }
@@ -97,6 +100,7 @@ impl Phases {
                 self.wait_for_answers(driver, front_end).await;
                 self.recover(participants).await?;
             }
+            // A program has asked for a period without faults.
             if front_end.is_quiet() {
                 break;
             }
@@ -126,6 +130,7 @@ impl Phases {
             let busy = || Vec::from_iter(participants.clients.iter().filter(|it| !is_done(it)).cloned());
             self.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
         }
+        // Record that not all clients could read, so that the run is compared with the rehearsal.
         if driver.has_skipped_reads.take() && self.plan.strictness.policy() != PartialOutages::Warn {
             let share = WorkingShare::Only(participants.clients.len());
             let found = Measurement { capability: Capability::Clients(RequestKind::Read), share };

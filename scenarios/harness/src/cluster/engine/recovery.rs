@@ -36,6 +36,7 @@ impl Phases {
         if self.world.activity(|activity| activity.restarts > 0) {
             sleep(CALM_AFTER_CLIENTS).await;
         }
+        // `faults` omits the partitions that have blocked no message, which are the unnoticed ones.
         if self.world.activity(|it| !it.faults.is_empty() || it.has_unnoticed_partition() || it.restarts > 0)
         {
             self.wait_until_ready(&participants.servers, READY_AGAIN).await;
@@ -46,10 +47,12 @@ impl Phases {
     pub(super) async fn settle(&self, participants: &Participants) {
         let deadline = self.world.now() + self.plan.deadline.max(MIN_SETTLE_TIMEOUT);
         loop {
+            // Update the evidence about the servers' processes, which `is_recovering` reads.
             participants.servers.iter().for_each(|node| node.observe());
             if !self.evidence.is_recovering() || self.world.now() >= deadline {
                 return;
             }
+            // An unfair schedule may be what delays the node.
             self.stage.use_fair_schedule();
             sleep(POLL).await;
         }

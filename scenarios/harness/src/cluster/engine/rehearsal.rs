@@ -51,12 +51,14 @@ impl Phases {
         for group in participants.groups_with_state() {
             self.rehearse_state(group, participants.driver.as_deref()).await;
         }
+        // `Commands` is the kind of fault that starts actions.
         if !front_end.targets_of(Kind::Commands).is_empty() {
             self.rehearse_actions(participants, front_end, repeats).await;
         }
         let member_list = self.faults.member_list();
         let mut members = front_end.targets_of(Kind::Membership);
         members.retain(|it| member_list.has(*it) && member_list.is_member(*it));
+        // A member can leave only if another remains.
         if let [_, .., last] = members[..] {
             self.rehearse_membership(participants, last).await;
         }
@@ -100,6 +102,7 @@ impl Phases {
         self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory)
             .rehearse()
             .await;
+        // If no client can read, or none can write, the test cannot work. Other operations only cause a warning.
         for found in self.meter.with(|it| it.baseline.measurements.clone()) {
             match found.capability {
                 _ if found.share != WorkingShare::Only(0) => {}
@@ -161,6 +164,7 @@ impl Phases {
         let gap =
             MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
         match must_change {
+            // An obstacle says why the test would pass without testing what it should.
             true => self.evidence.set_obstacle(&gap),
             false => self.evidence.warn(self.plan.strictness.warning(&gap)),
         }

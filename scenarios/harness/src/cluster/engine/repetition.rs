@@ -31,6 +31,7 @@ struct ActionTrial {
 }
 
 impl ActionTrial {
+    /// Returns whether the action works on no server, on all, or on some, for which `Only(1)` stands.
     fn measurement(&self) -> Measurement {
         let share = match self.successes {
             0 => WorkingShare::Only(0),
@@ -72,6 +73,7 @@ impl Phases {
             timeout(limit, (trial.action.perform)(server, limit)).await.unwrap_or(ActionEnd::TimedOut);
         match &outcome {
             ActionEnd::Done => trial.successes += 1,
+            // A refusal says less than an earlier error, so keep that.
             ActionEnd::Refused if trial.last_error.is_some() => {}
             _ => trial.last_error = Some(format!("{} {}", self.world.name(server), outcome.describe())),
         }
@@ -80,7 +82,8 @@ impl Phases {
 
     /// Runs each action several times, and once more after all the others.
     ///
-    /// Records in the baseline which actions kept succeeding, and whether the clients' operations still work afterwards.
+    /// Records in the baseline which actions kept succeeding, and whether the clients' operations still work
+    /// afterwards.
     pub(super) async fn rehearse_actions(
         &self,
         participants: &Participants,
@@ -102,6 +105,7 @@ impl Phases {
         }
         let mut found = Vec::new();
         for mut trial in repeatable {
+            // A third sweep shows whether the other actions have broken this one.
             if count == 1 || self.sweep(participants, &mut trial, 2).await {
                 found.push(trial.measurement());
             }
@@ -177,6 +181,7 @@ impl Phases {
         let (mut due, mut others) = (Vec::new(), Vec::new());
         for trial in self.trials() {
             let servers = self.servers_of(&trial);
+            // If a fault may have broken the action, `in_doubt` returns the servers on which it last failed.
             match self.faults.actions().in_doubt(&trial.name) {
                 _ if servers.is_empty()
                     || baseline.as_ref().is_some_and(|it| !it.is_repeatable(&trial.name)) => {}
@@ -187,6 +192,7 @@ impl Phases {
                 None => others.push(trial),
             }
         }
+        // A seed's first pass only lists what fails. A second pass has the baseline, and waits for it to work.
         let Some(baseline) = baseline else {
             self.evidence.note_repeated_actions(due.iter().map(|trial| trial.name.clone()));
             for round in 0..BRIEF_ROUNDS {

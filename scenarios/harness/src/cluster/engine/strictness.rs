@@ -37,6 +37,7 @@ impl Strictness {
     }
 
     pub(super) fn report_outage(self, stage: &Stage, Outage { gap, prevents_pass, error }: Outage) {
+        // A test that has chosen a policy needs no advice on how to choose one.
         let is_declared = self.policy() != PartialOutages::Auto && self.syntax != AdviceSyntax::Flags;
         let evidence = &stage.context().evidence;
         match prevents_pass {

@@ -17,9 +17,9 @@ const START: &str = "start";
 /// A rule for the lines that the servers print, or log with `log` or `tracing`. It catches a wrong state even if the
 /// cluster repairs it before a client notices.
 ///
-/// `line` is a [regular expression](https://docs.rs/regex-lite/latest/regex_lite/#syntax) that may match any part of a line.
-/// Each of its named groups is a *value*. Every line also has the values `node`, the name of its node, and `start`, which
-/// counts that node's starts.
+/// `line` is a [regular expression](https://docs.rs/regex-lite/latest/regex_lite/#syntax) that may match any part of a
+/// line. Each of its named groups is a *value*. Every line also has the values `node`, the name of its node, and
+/// `start`, which counts that node's starts.
 ///
 /// ```
 /// use stormglass_harness::cluster::Invariant;
@@ -87,8 +87,8 @@ impl Invariant {
         Invariant { name: Some(name.to_owned()), ..self }
     }
 
-    /// Forgets a line if its node stops before it sends another message. Use it for a decision that a server logs before
-    /// it is durable.
+    /// Forgets a line if its node stops before it sends another message. Use it for a decision that a server logs
+    /// before it is durable.
     pub fn once_sent(self) -> Invariant {
         Invariant { counts_once_sent: true, ..self }
     }

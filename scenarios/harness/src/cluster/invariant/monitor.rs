@@ -64,11 +64,13 @@ impl InvariantMonitor {
             has_read: Cell::default(),
         };
         if monitor.invariant.is_rare && monitor.needs_match() {
+            // Declare the event, so that some run of the campaign must have a matching line.
             monitor.evidence.count_event(&monitor.event(), 0);
         }
         monitor
     }
 
+    /// Returns whether the rule has checked nothing unless some line matches.
     fn needs_match(&self) -> bool {
         !matches!(self.invariant.rule, InvariantRule::AtMost { .. })
     }
@@ -187,6 +189,7 @@ impl InvariantMonitor {
                 unsent.push(ConflictingLines { earlier: other.clone(), later: line.clone() });
             }
         }
+        // The latest public line stands for all before it, and the new line replaces its node's unsent ones.
         earlier.drain(..earlier.iter().rposition(is_public).unwrap_or(0));
         earlier.retain(|it| is_public(it) || it.node != line.node);
         text

@@ -25,6 +25,7 @@ impl Workload<KvOp, Option<String>> {
     pub fn kv() -> Self {
         let mut workload =
             Workload::untyped(generator(), KvCodec, BuiltIn::Model(ModelName::Kv), Level::Linearizable);
+        // Keep the form of digests and exports that users' findings and scripts rely on.
         workload.rules.has_typed_format = true;
         workload
     }

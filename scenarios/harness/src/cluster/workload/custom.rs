@@ -43,9 +43,9 @@ pub struct Record<Op, Reply> {
 }
 
 impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
-    /// Creates a workload without a model, which needs [`checked_by`](Workload::checked_by), unless the test only checks
-    /// that the cluster [`converges`](crate::cluster::Cluster::converges). `is_read` says which
-    /// operations change nothing. The final read repeats the latest of them, unless you set
+    /// Creates a workload without a model, which needs [`checked_by`](Workload::checked_by), unless the test only
+    /// checks that the cluster [`converges`](crate::cluster::Cluster::converges). `is_read` says which operations
+    /// change nothing. The final read repeats the latest of them, unless you set
     /// [`final_reads`](Workload::final_reads).
     ///
     /// ```
@@ -143,6 +143,7 @@ impl<Op, Reply> DebugCodec<Op, Reply> {
 
 impl<Op: Clone + Debug, Reply: Debug> Codec<Op, Reply> for DebugCodec<Op, Reply> {
     fn request(&self, op: &Op) -> Operation {
+        // The recorder replaces the zeros with the client and the time.
         Operation::new(0, self.verb(op), Value::Text(format!("{op:?}")), 0)
     }
 
@@ -159,6 +160,7 @@ impl<Op: Clone + Debug, Reply: Debug> Codec<Op, Reply> for DebugCodec<Op, Reply>
         let mut records = self.records.borrow_mut();
         match records.get_mut(index) {
             Some(record) => record.reply = reply,
+            // `checked_by` fills in the client, the flags and the times before each check.
             None => records.push(Record {
                 client: 0,
                 op: op.clone(),

@@ -66,6 +66,7 @@ pub(crate) enum CheckMethod<Op, Reply> {
     Untyped { codec: Rc<dyn Codec<Op, Reply>>, checker: Option<Checker> },
 }
 
+/// A function that creates the history of a run. Its last argument is the budget of the check.
 type OpenHistory<Op, Reply> =
     Box<dyn FnOnce(&Stage, SharedTally, Option<u64>) -> Box<dyn OpHistory<Op, Reply>>>;
 
@@ -83,8 +84,8 @@ impl Draw {
         self.rng.below(limit)
     }
 
-    /// Decides whether the operation should only read. The share of reads varies between seeds and during a storm, because
-    /// writes often repair a stale replica before anything reads it.
+    /// Decides whether the operation should only read. The share of reads varies between seeds and during a storm,
+    /// because writes often repair a stale replica before anything reads it.
     pub fn is_read(&mut self) -> bool {
         self.rng.percent(self.bias.read_percent.unwrap_or(50))
     }
@@ -98,8 +99,8 @@ impl Draw {
 impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     /// Creates a workload from your own model, and a function that draws one of its operations.
     ///
-    /// The final reads repeat the latest [read-only](Model::read_only) operation of each [key](Model::key), unless you set
-    /// them with [`final_reads`](Workload::final_reads). Clients always pause between these operations, because
+    /// The final reads repeat the latest [read-only](Model::read_only) operation of each [key](Model::key), unless you
+    /// set them with [`final_reads`](Workload::final_reads). Clients always pause between these operations, because
     /// many overlaps would exhaust the [`budget`](Workload::budget).
     ///
     /// ```
@@ -153,8 +154,9 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         self
     }
 
-    /// Tolerates these anomalies, which a run then only notes. Logs have [several](crate::checker::workloads::Workload::forbids).
-    /// The levels that allow stale reads have `Lost` and `Diverged`.
+    /// Tolerates these anomalies, which a run then only notes. Logs have
+    /// [several](crate::checker::workloads::Workload::forbids). The levels that allow stale reads have `Lost` and
+    /// `Diverged`.
     pub fn allow(mut self, anomalies: impl IntoIterator<Item = Anomaly>) -> Self {
         self.rules.allow.extend(anomalies);
         self
@@ -171,8 +173,8 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         Workload { final_reads: Some(reads.into_iter().collect::<Vec<_>>()), ..self }
     }
 
-    /// Writes numbers of ten digits instead of small ones, so that they can be found in network and disk bytes. They fit
-    /// an `i32`. In a workload of your own, this applies to [`Draw::unique`].
+    /// Writes numbers of ten digits instead of small ones, so that they can be found in network and disk bytes. They
+    /// fit an `i32`. In a workload of your own, this applies to [`Draw::unique`].
     pub fn distinctive_values(mut self) -> Self {
         self.generator.set_values(Values::Distinctive);
         self
@@ -399,6 +401,7 @@ impl<M: Model<Input: Clone>> OpHistory<M::Input, M::Output> for TypedHistory<M> 
 
     fn answer(&self, call: Call, input: &M::Input, output: M::Output, purpose: Purpose) -> OpEnding {
         let phase = self.stage.world().activity(|activity| activity.phase);
+        // A blind write's reply reveals nothing about the data. Given a reply, `read_only` says that nothing changed.
         let effect = self.history.with_model(|model| {
             let effect = ReplyEffect {
                 observes: !is_blind_write(&model.role(input, Some(&output))),

@@ -51,10 +51,12 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
     fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call {
         unguarded(|| {
             let mut request = self.codec.request(op);
+            // `final_from` is set once the final reads have begun.
             request.is_final =
                 purpose == Purpose::Workload && self.history.answers.borrow().final_from.is_some();
             let index =
                 self.history.call(client, request, self.codec.describe(op, None), None, purpose).index;
+            // A probe that only the trace shows has no index in the checked history.
             if purpose != Purpose::Probe(ProbeLog::InTrace) {
                 self.codec.keep(index, op, None);
             }

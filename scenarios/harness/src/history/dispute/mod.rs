@@ -41,7 +41,8 @@ pub struct Dispute {
     pub(crate) has_transactions: bool,
 }
 
-/// The time by which an operation is found in the trace: that of its end, if it has one, because a call may be backdated.
+/// The time by which an operation is found in the trace: that of its end, if it has one, because a call may be
+/// backdated.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct TraceTime {
     pub(crate) operation: usize,
@@ -75,6 +76,7 @@ impl Dispute {
     pub(crate) fn new(history: &[IndexedOp], mut named: Contradiction) -> Dispute {
         named.operations.retain(|index| *index < history.len());
         let latest = named.operations.iter().copied().max_by_key(|index| history[*index].span.end);
+        // If the checker blames no single operation, take the cited one that ended last.
         named.culprit = named.culprit.or(latest);
         let keys = value::TraceableKeys::of(history);
         let (disputed, missing) = (keys.disputed(&named), keys.missing_writes());

@@ -5,7 +5,8 @@ use stormglass_checker::workloads::Operation;
 
 use super::*;
 
-/// Examines consecutive operations: `add 1`, `put 1`, `refused 1`, `get 1`, or `read 1 2` for a list. A witness may follow `: `.
+/// Examines consecutive operations: `add 1`, `put 1`, `refused 1`, `get 1`, or `read 1 2` for a list. A witness may
+/// follow `: `.
 fn dispute(history: &str, named: &[usize]) -> Dispute {
     let (history, witness) = history.split_once(": ").unwrap_or((history, ""));
     let operation = |(text, call): (&str, u64)| {

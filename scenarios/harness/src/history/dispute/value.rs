@@ -84,6 +84,7 @@ impl TraceableKeys {
         };
         let candidates =
             self.0.keys.iter().flat_map(|(name, key)| key.candidates(name.as_deref(), &examined));
+        // A value that the headline quotes comes first, whatever its reason.
         let best =
             candidates.min_by(|one, other| is_quoted(other).cmp(&is_quoted(one)).then(one.cmp(other)))?;
         let key = &self.0.keys[&best.key.map(Into::into)];
@@ -153,6 +154,7 @@ impl KeyHistory {
         (read.is_written || !self.has_puts) && self.lacks(read, write)
     }
 
+    /// Returns whether a read lacks a write that was known to have taken effect before the read began.
     fn misses(&self, read: &IndexedRead, write: &IndexedWrite) -> bool {
         write.visible_at < read.span.call && self.omits(read, write)
     }

@@ -19,6 +19,7 @@ type SymptomReads = BTreeMap<HistorySymptom, usize>;
 /// failure stays as it is.
 pub(crate) fn split(mut failure: Failure, history: &[IndexedOp], final_from: Option<u64>) -> Vec<Failure> {
     let mut keys = HistoryIndex::new(history).keys;
+    // Skip the keys that were never read, or that have an operation whose effect is not understood.
     keys.retain(|_, key| key.opaque.is_empty() && !key.reads.is_empty());
     if keys.is_empty() {
         return vec![failure];
@@ -30,7 +31,8 @@ pub(crate) fn split(mut failure: Failure, history: &[IndexedOp], final_from: Opt
         let read = &history[*read].description;
         failure.violation.witness += &format!("\n{}, for example in: {read:.120}", symptom.sentence());
     }
-    // `Misordered` is a failure only if no other symptom is, because users' files of known failures list only the others.
+    // `Misordered` is a failure only if no other symptom is, because users' files of known failures list only the
+    // others.
     let mut symptoms = Vec::from_iter(examples.into_keys().filter(|it| *it != HistorySymptom::Misordered));
     if symptoms.is_empty() {
         symptoms.push(HistorySymptom::Misordered);
@@ -50,6 +52,7 @@ fn examine(key: &KeyHistory, final_from: u64, examples: &mut SymptomReads) {
         ReadValue::Count(count) => i128::from(count) <= increments.before(read.end()),
         _ => read.is_written,
     };
+    // Whether a read lacks a write that was visible before `time`. `counts` filters the writes, except of a counter.
     let misses = |read: &IndexedRead, time, counts: fn(&IndexedWrite) -> bool| match read.seen {
         ReadValue::Count(count) => {
             i128::from(count) < acknowledged.before(time) + decrements.before(read.end())
@@ -63,6 +66,7 @@ fn examine(key: &KeyHistory, final_from: u64, examples: &mut SymptomReads) {
     }
     let is_lost =
         !finals.is_empty() && finals.iter().all(|it| is_written(it) && misses(it, final_from, |_| true));
+    // A write is undone, rather than lost, if it was read but never acknowledged.
     let loss = match finals.iter().all(|read| misses(read, final_from, |write| write.span.is_acknowledged)) {
         true => HistorySymptom::Lost,
         false => HistorySymptom::Undone,

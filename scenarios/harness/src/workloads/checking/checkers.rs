@@ -47,6 +47,7 @@ pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) 
     };
     let mut decision = Decision::of_workload(&report);
     if let CheckVerdict::Violated(explanation) = &mut decision.conclusion {
+        // The explanation of a dependency cycle calls transactions `T0`, `T1` and so on, so say what they are.
         let cycles = report.anomalies.iter().filter(|anomaly| anomaly.kind == Kind::NotIsolated);
         for &index in cycles.flat_map(|anomaly| &anomaly.operations).take(MAX_LISTED) {
             *explanation +=
@@ -102,6 +103,7 @@ pub fn describe_anomaly(anomaly: &workloads::Anomaly) -> String {
     format!("{kind}: {sentence}\n  ({} cases: {}{more})", values.len(), first.join(", "))
 }
 
+/// Checks a key/value history for sequential consistency, or for the session guarantees of `level`.
 fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames, budget: Budget) -> Decision {
     let model = Kv::default();
     let explainer = Explainer::new(&model, history).clients(clients.clone());

@@ -44,7 +44,8 @@ pub struct HistoryNote {
     pub unsorted_scan: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storm_ended_at: Option<u64>,
-    /// The other rules, as arguments of `stormglass check`. Older files have them only after [`Self::COMMAND`], if at all.
+    /// The other rules, as arguments of `stormglass check`. Older files have them only after [`Self::COMMAND`], if at
+    /// all.
     #[serde(default)]
     pub arguments: Vec<String>,
     /// The name for each client number in the lines. The names are here because `check` refuses unknown fields in a
@@ -68,6 +69,7 @@ pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Chec
         arguments: rules.arguments(),
         clients: BTreeMap::new(),
     };
+    // In this format, the lines identify clients by number.
     if rules.has_typed_format {
         note.name_clients(&history.clients);
     }
@@ -79,6 +81,7 @@ pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Chec
         {
             note.final_reads.entry(client.to_owned()).or_default().insert(operation.call);
         }
+        // A transaction has a field for its failure, so it needs no prefix.
         let prefix = if operation.has_failed() && operation.f != "txn" { FAILED } else { "" };
         lines.extend([prefix, &line::object(operation, &history.clients, rules).to_json(), "\n"]);
     }

@@ -92,6 +92,7 @@ pub fn check(
     }
     let mut decision = checker(&checked);
     let has_scans = rules.model() == Some(ModelName::Kv) && rules.claims_linearizability();
+    // The dispute is what a run's report shows of a violation. A history from a file has no such report.
     let mut dispute = None;
     if let CheckVerdict::Violated(witness) = &decision.conclusion
         && rules.producer != Producer::File
@@ -107,6 +108,7 @@ pub fn check(
             false => Dispute::of_workload(&rules.as_reads_and_writes(&checked), named),
         });
     }
+    // `Failed` is a failure in the checker's own words, such as that of an invalid operation.
     let is_unusable = matches!(decision.conclusion, CheckVerdict::Failed(_));
     let final_from =
         circumstances.final_from.or_else(|| final_reads_from(&history.operations, circumstances));
@@ -121,6 +123,7 @@ pub fn check(
     if has_scans && assessment.failures.is_empty() {
         scans::check_atomicity(&checked, &history.clients, rules, &mut assessment);
     }
+    // That the checker is undecided adds nothing if the run ended early, or has a violation anyway.
     if !is_complete || assessment.further.iter().any(|failure| failure.verdict == Verdict::Safety) {
         assessment.failures.retain(|failure| failure.verdict != Verdict::Undecided);
     }
@@ -137,8 +140,8 @@ impl CheckRules {
         }
     }
 
-    /// Fails if the answer to an operation that [`convert`](Self::convert) changes has the wrong form. Returns whether it
-    /// is such an operation. The checker validates all others.
+    /// Fails if the answer to an operation that [`convert`](Self::convert) changes has the wrong form. Returns whether
+    /// it is such an operation. The checker validates all others.
     pub fn validate(&self, operation: &Operation) -> Result<bool, String> {
         match (self.own_workload(), self.model()) {
             (Some(Workload::Kafka), _) if logs::names_its_log(operation) => _ = logs::messages(operation)?,
@@ -242,6 +245,7 @@ fn final_reads_from(history: &[Operation], circumstances: &CheckContext) -> Opti
         Some(first) => {
             (is_complete || is_answered.into_values().all(|answered| answered)).then_some(first.call)
         }
+        // No read is marked as final. Use the end of the storm if a call follows it, or else that of the last write.
         None if is_complete => {
             let is_followed = |end: &u64| history.iter().any(|op| op.call >= *end);
             let last_write = history.iter().filter(|op| changes(op)).filter_map(|op| op.returned_at()).max();

@@ -1,7 +1,7 @@
 //! Checks the scans and clears of a key/value store, which touch several keys at once.
 //!
-//! The model sees a scan as one get for each key of its range, and a clear as one delete for each key. These *parts* have
-//! the client and the times of the whole.
+//! The model sees a scan as one get for each key of its range, and a clear as one delete for each key. These *parts*
+//! have the client and the times of the whole.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -170,6 +170,7 @@ pub(crate) fn check_atomicity(
     let typed: Vec<_> = parts.iter().map(for_model).collect();
     let index = HistoryIndex::new(&IndexedOp::all_of(&Kv::default(), &typed));
     let is_kept = relevant_operations(&typed);
+    // Whether a write of its key may take effect during this get.
     let is_contested = |at: &usize| {
         let get = &typed[*at];
         let writes = index.keys.get(&Some(get.input.key().clone())).into_iter().flat_map(|key| &key.writes);
@@ -225,8 +226,8 @@ pub(crate) fn check_atomicity(
     }
 }
 
-/// Says which operations the search needs. Each write of unknown outcome doubles its states, so those that no client has
-/// seen are left out, together with the refusals of compare-and-set that they could explain.
+/// Says which operations the search needs. Each write of unknown outcome doubles its states, so those that no client
+/// has seen are left out, together with the refusals of compare-and-set that they could explain.
 fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
     let mut is_kept = vec![true; history.len()];
     for (at, unknown) in history.iter().enumerate().filter(|(_, op)| op.returned.is_none()) {
@@ -236,6 +237,7 @@ fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
             continue;
         };
         let of_key = || history.iter().enumerate().filter(|(_, op)| op.input.key() == key);
+        // A write may have been seen if a get returns its value, or a compare-and-set expects it and is not refused.
         is_kept[at] = of_key().any(|(_, other)| match (&other.input, other.output()) {
             (_, Some(Output::Swapped(false))) => false,
             (Input::Cas { from: Some(seen), .. }, _) | (_, Some(Output::Value(Some(seen)))) => {
