@@ -135,6 +135,7 @@ pub(crate) struct RunningAction {
     pub(crate) since: Duration,
     /// The outcome of the latest attempt on each server.
     pub(crate) attempts: BTreeMap<NodeId, ActionEnd>,
+    /// Whether a fault began while it ran.
     pub(super) was_struck: bool,
 }
 

@@ -105,6 +105,7 @@ impl Drop for AppliedEffects {
 }
 
 impl ActiveEffects {
+    /// Applies the effects of a new fault. `AppliedEffects::during` undoes them.
     pub(super) fn impose(self: &Rc<Self>, world: World, effects: Vec<Effect>) -> AppliedEffects {
         let fault = self.next_fault.replace(self.next_fault.get() + 1);
         self.faults.borrow_mut().insert(fault, effects.clone());
@@ -153,6 +154,7 @@ impl ActiveEffects {
         self.faults.borrow().values().flatten().any(|effect| matches!(effect, Effect::Clock(..)))
     }
 
+    /// Returns whether any active effect changes the same setting as `like`, whose amount is ignored.
     pub(super) fn has(&self, like: Effect) -> bool {
         self.strongest(like).is_some()
     }
@@ -247,6 +249,7 @@ impl ActiveEffects {
     }
 }
 
+/// Turns on the faults that strike single messages and disk operations with a probability.
 pub(super) fn begin_rates(world: World, topology: &Topology, rates: &FaultRates) {
     if let Some(link) = &rates.link {
         world.links(link.clone());

@@ -58,6 +58,7 @@ impl Administrator {
             self.actions().abandon(job.key);
         }
         let (limit, name) = (self.actions().first_timeout, name.to_owned());
+        // `ready_starts` has the latest start after which a server was ready. The first start needs no wait.
         let has_restarted =
             self.world.starts(target) > self.actions().ready_starts.get(&target).copied().unwrap_or(1);
         let begun = (!awaits_ready || !has_restarted).then(|| (action.perform)(target, limit));
@@ -156,6 +157,7 @@ impl Administrator {
             servers.extend(Some(job.target).filter(|it| may_have_joined && self.is_running(*it)));
             servers
         };
+        // If a request may still take effect later, its target is marked as doubtful.
         let is_done = |outcome: &ActionEnd, took: Duration| {
             match outcome {
                 ActionEnd::Done | ActionEnd::Refused => {}
@@ -229,6 +231,7 @@ impl Administrator {
         }
         (self.changes().prepare)(server);
         let stopped = self.shared.borrow_mut().stopped.remove(&server);
+        // End the effect that keeps the server down, which starts it.
         stopped.expect("an absent server is stopped").during(ready(())).await;
     }
 

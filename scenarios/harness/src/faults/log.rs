@@ -80,8 +80,10 @@ pub struct AppliedFault {
     pub(super) is_leader_named: bool,
     /// Faults with the same number chose their targets together.
     pub(super) episode: u64,
+    /// The random number that decides details such as the flipped bit.
     pub(super) random: u64,
     pub(super) shape: PartitionShape,
+    /// Whether each client reaches only one side of a partition.
     pub(super) divides_clients: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) command: Option<String>,

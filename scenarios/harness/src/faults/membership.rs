@@ -117,6 +117,7 @@ impl MemberList {
         states.values().any(|member| matches!(member.status, MemberStatus::Joining | MemberStatus::Leaving))
     }
 
+    /// Returns whether any server has ever begun to join or to leave.
     pub(super) fn has_changed(&self) -> bool {
         self.all(MemberStatus::Spare).len() < self.rules.spares
             || self.states.borrow().values().any(|member| !member.leaves.is_empty())

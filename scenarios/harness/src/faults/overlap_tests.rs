@@ -30,6 +30,7 @@ async fn use_disk() -> std::io::Result<Vec<u8>> {
     fs::read("probe").await
 }
 
+/// Returns whether `node` now shows the effect of a fault of this kind.
 async fn shows(stage: &Stage, kind: Kind, node: NodeId, peer: NodeId) -> bool {
     let (world, now) = (stage.world(), system_now());
     let is_slow = |latency| matches!(latency, Latency::Constant(it) if it >= Duration::from_millis(25));

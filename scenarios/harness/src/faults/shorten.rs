@@ -73,6 +73,7 @@ pub(crate) fn close_gaps(faults: &mut [AppliedFault], gaps: MaxIntervals) {
     let waits = Vec::from_iter(faults.iter().flat_map(|it| it.after.iter().chain(&it.until)));
     let mut moved = BTreeMap::<Duration, Duration>::new();
     for time in times {
+        // The previous moment, before and after it was moved.
         let (old, new) = moved.last_key_value().map(|(old, new)| (*old, *new)).unwrap_or_default();
         let length = time - old;
         let length = match faults.iter().any(|it| it.at < time && time <= it.end) {

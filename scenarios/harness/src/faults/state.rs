@@ -106,10 +106,12 @@ impl WorkloadProgress {
     pub(super) fn prompt_client(&mut self, random: u64) {
         self.listeners.retain(|listener| !listener.is_canceled());
         if let Some(index) = random.checked_rem(self.listeners.len() as u64) {
+            // Dropping the sender wakes the client.
             self.listeners.remove(index as usize);
         }
     }
 
+    /// Wakes the waiting clients by dropping their senders, because a fault has begun or ended.
     pub(super) fn announce_change(&mut self) {
         // Readers would all block on the outdated server, and no client would write to the others.
         if !self.wants_reads {

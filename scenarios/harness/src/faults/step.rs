@@ -150,6 +150,7 @@ pub(crate) struct Fault {
     /// Whether a command waits until its server is ready, if that has restarted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) awaits_ready: bool,
+    /// The exact extent of a fault of clocks or links.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) setting: Option<Setting>,
 }
@@ -189,7 +190,9 @@ pub(super) struct FaultTargets {
 #[serde(rename_all = "snake_case")]
 pub(super) enum NodeSelector {
     Node(String),
+    /// The server at this position in the order that `among` and `roles` of `FaultTargets` give.
     Rank(usize),
+    /// The most recent leader other than the current one.
     FormerLeader,
     /// The server that printed the latest awaited log line.
     Printer,

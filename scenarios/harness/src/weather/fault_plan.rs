@@ -117,6 +117,7 @@ impl FaultPlan {
             let all = EnabledKinds { world, probability: Ratio::ONE };
             self.rates.link = weather.has(Kind::Links).then(|| draw_link(&all));
             if weather.has(Kind::CrashPoints) {
+                // Plain crashes, without power losses.
                 self.rates.crash_points = draw_crash_points(&all, false);
             }
         }
@@ -145,6 +146,7 @@ fn draw_disks(kinds: &EnabledKinds, weather: &Weather) -> Vec<DiskRate> {
     drawn.into_iter().flatten().collect()
 }
 
+/// Draws the crashes right after a sync and right before a reply. With `power`, they may be power losses.
 fn draw_crash_points(kinds: &EnabledKinds, power: bool) -> Vec<PointCrashes> {
     let drawn = [CrashPoint::Synced, CrashPoint::Replying].map(|point| {
         let stream = kinds.exists(RandomStream::Kind(point.into()), true)?;

@@ -50,6 +50,7 @@ impl FaultRates {
     pub(crate) fn restrict(&mut self, weather: &Weather) {
         self.link.take_if(|_| !weather.has(Kind::Links));
         self.disks.retain(|it| weather.has(it.kind));
+        // Crashes at rare syncs are also planned for a weather that has only crashes or power losses.
         self.crash_points.retain(|it| it.prefers_rare_from.is_some() || weather.has(Kind::CrashPoints));
         self.crash_points
             .retain(|it| weather.may_repeat(if it.power { Kind::PowerLosses } else { Kind::Crashes }));

@@ -129,6 +129,7 @@ impl Strike {
     #[doc(hidden)]
     pub fn of_setting(setting: Setting, lasts: Duration, targets: Vec<Target>) -> Strike {
         let kind = if let Setting::Clock(_) = setting { Kind::Clocks } else { Kind::Links };
+        // `new` rejects `Kind::Links`, so the kind is set afterwards.
         Strike { kind, setting: Some(setting), ..Strike::new(Kind::Clocks, Duration::ZERO, lasts, targets) }
     }
 }

@@ -97,7 +97,9 @@ pub(crate) fn explain(
     let (outcome, decisions) = pool.record(traced)?;
     let lines = std::fs::read_to_string(&trace).unwrap_or_default();
     _ = std::fs::remove_file(&trace);
+    // The failure that a continuation must have to count as failed.
     let failure = ShrinkGoal::of(&outcome)?;
+    // A run has no digest if it ended its process.
     if decisions.is_empty() || outcome.digest.is_none() {
         return Err(CommandError::usage(format!(
             "{}: cannot be explained: the run made no random decisions, or it ended its process",
@@ -187,6 +189,7 @@ impl Estimator<'_> {
     fn estimate(&mut self, moments: &[u64], futures: u64) -> Result<Vec<FailureEstimate>, CommandError> {
         let mut estimates = Vec::new();
         for &kept in moments {
+            // `may_branch` lets these similar runs continue from a snapshot, which saves time.
             let requests: Vec<RunRequest> = (0..futures)
                 .map(|salt| {
                     let mut overrides = self.request.overrides.clone();

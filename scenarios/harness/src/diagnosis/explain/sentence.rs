@@ -132,6 +132,7 @@ fn on_disk(decision: &Decision) -> String {
     match kind.strip_suffix(" latency") {
         Some(operation) => format!("a {operation} took {}", span(Duration::from_nanos(*value))),
         None if kind == "power loss" => {
+            // The value is the disk model's choice of which unsynced changes survive.
             let kept = match value {
                 0 => "all",
                 1..=3 => "none",
@@ -166,6 +167,7 @@ fn weather_fault(fault: FaultName, decision: &Decision, trace: &NumberedEvents) 
     };
     let is_it = |line: &&Value| line["event"] == "node" && line["what"] == event;
     let node = trace.effects(decision.cause).find(is_it).and_then(|line| line["node"].as_str());
+    // Put the node in the middle of a long name: "crash of db1 right after an fsync".
     let (noun, place) = fault.noun.split_once(" right ").unwrap_or((fault.noun, ""));
     let place = if place.is_empty() { String::new() } else { format!(" right {place}") };
     node.map_or_else(|| format!("{noun}{place}"), |node| format!("{noun} of {node}{place}"))

@@ -104,6 +104,7 @@ impl ShrinkGoal {
         let is_named = |failure: &&Failure| ids.contains(&failure.identity.id());
         let named: Vec<_> = outcome.failures.iter().filter(is_named).collect();
         let failures = if named.is_empty() { outcome.main_failures() } else { named };
+        // A stall of the system under test can be shrunk too, even if its verdict is no failure.
         let Some(first) =
             failures.first().filter(|failure| failure.verdict.is_failure() || failure.is_of_system())
         else {
@@ -174,6 +175,7 @@ pub(super) struct WorkerCandidates<'a> {
 /// The number of events from which a Rust story with fault strategies is reduced like a cluster of real servers.
 const LARGE_RUN: u64 = 3000;
 
+/// Returns whether this is a large run of a Rust story whose faults a fault strategy has planned.
 fn has_large_storm(outcome: &RunResult) -> bool {
     outcome.profile.has_code_in_worker()
         && !outcome.tested.strategies.is_empty()
@@ -269,6 +271,7 @@ impl<'a> WorkerCandidates<'a> {
     }
 
     fn request(&self, overrides: &Overrides) -> RunRequest {
+        // Costly runs save time by continuing from a snapshot.
         RunRequest { overrides: overrides.clone(), may_branch: self.is_costly, ..self.request.clone() }
     }
 
@@ -457,6 +460,7 @@ impl Candidates for WorkerCandidates<'_> {
 /// Returns the latest end of a candidate. A cluster test with a wrong history has run through all its phases, so a
 /// candidate that takes much longer waits for something that was removed. Other failures may just come later.
 fn max_virtual_ns(request: &RunRequest, outcome: &RunResult) -> u64 {
+    // Only cluster tests count their operations by kind.
     let is_cluster = !outcome.tested.exercised.operations.is_empty();
     if is_cluster && request.until_ns.is_none() && outcome.violation().is_some_and(Violation::is_of_history) {
         outcome.at_ns.saturating_add(outcome.at_ns.max(MIN_EXTRA_NS))

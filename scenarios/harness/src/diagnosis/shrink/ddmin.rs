@@ -31,6 +31,7 @@ pub(super) fn ddmin<T: Clone, E>(
             removed = true;
             if items.len() > MIN_ITEMS_TO_CHECK {
                 let mut present = present(&items)?.into_iter();
+                // Keep `from` at the same place in the list when the items before it are dropped.
                 from = present.as_slice()[..from].iter().filter(|present| **present).count();
                 items.retain(|_| present.next() == Some(true));
             }

@@ -119,6 +119,7 @@ pub(crate) fn shrink_and_save(
         save,
     )?;
     let is_file = candidates.profile.is_loaded_from_file();
+    // Story files and cluster tests have clients that cannot be removed, so sizes call the others "extra clients".
     let sized = |size: &RunSize, has_fixed_clients| {
         if has_fixed_clients { size.with_fixed_clients() } else { size.clone() }
     };
@@ -139,6 +140,7 @@ pub(crate) fn shrink_and_save(
         *size = named(size);
         finding.summary = Some(size.to_string());
     }
+    // Keep only the failures that shrinking had to preserve.
     candidates.narrow(&mut shrunk.finding);
     shrunk.baseline = candidates.measure(&shrunk.finding, effort.time)?;
     Ok(shrunk)

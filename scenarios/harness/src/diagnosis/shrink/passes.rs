@@ -86,6 +86,7 @@ pub(super) fn search(
         CandidateCost::Low => [CHEAP_STORM, TIMES, THOROUGH].concat(),
     };
     let mut search = Shrinker::new(candidates, progress)?;
+    // If the run draws its decisions again from some point, turn them into overrides, which passes can remove.
     search.replace_redraws()?;
     let before = RunSize::of(&search.decisions);
     passes.iter().try_for_each(|pass| pass(&mut search))?;
@@ -124,6 +125,7 @@ fn remove_large_faults(search: &mut Shrinker<'_>) -> PassResult {
 /// Removes message delays and choices of the schedule one by one, unless there are too many. A run without faults
 /// always gets this pass, because its failure is a race that these decisions cause.
 fn remove_timing(search: &mut Shrinker<'_>) -> PassResult {
+    // `remaining` counts the decisions that could still be calmed one by one.
     if search.remaining() > MAX_SINGLE_DECISIONS && search.decisions.iter().any(is_fault) {
         return Ok(());
     }
@@ -141,6 +143,7 @@ fn begin_thoroughly(search: &mut Shrinker<'_>) -> PassResult {
     search.candidates.reserve(search.candidates.left() / SHARE);
     search.minimal = search.minimal.min(Minimality::Faults);
     search.max_faults = RunSize::of(&search.decisions).faults();
+    // Keep the planner from adding other faults in place of the periodic ones that are removed.
     search.keep_periodic_faults()
 }
 

@@ -73,6 +73,7 @@ impl<'a> Shrinker<'a> {
         Ok(search)
     }
 
+    /// Drops the overrides of decisions that no longer occur, and returns the better of the last run and `mildest`.
     pub(super) fn finish(mut self, before: RunSize) -> Result<ShrinkResult, CommandError> {
         let made = keys(&self.decisions);
         self.overrides.points.retain(|stream, points| {
@@ -106,6 +107,7 @@ impl<'a> Shrinker<'a> {
         }
     }
 
+    /// Reports the size of the current run, and stores the run as `mildest` if it qualifies.
     fn remember(&mut self) {
         let current = self.result();
         (self.progress)(&current.after);
@@ -233,6 +235,7 @@ impl<'a> Shrinker<'a> {
     fn calm_streams(&mut self, part: RunPart) -> PassResult {
         let (base, has_scripts) = (&self.overrides, !self.candidates.subject().rules.scripts.is_empty());
         let has_effect = |stream: &str| match stream.into() {
+            // A storm that replays recorded steps takes its kinds and rates of faults from that record.
             RandomStream::Kind(_) | RandomStream::Weather(_) if has_scripts => false,
             _ => !base.calms(stream) || base.points.contains_key(stream),
         };
@@ -275,7 +278,9 @@ impl<'a> Shrinker<'a> {
             return Ok(());
         }
         let streams: BTreeSet<&str> = all.iter().map(|decision| &*decision.stream).collect();
+        // `keep_only` calms whole streams, so the other decisions of these streams must be kept explicitly.
         let neighbours = self.select(|decision| !is_wanted(decision) && streams.contains(&*decision.stream));
+        // The delays from the first wanted decision on. `cause` is the number of an event, and grows with time.
         let timing = self.select(|decision| decision.cause >= all[0].cause && is_delay(decision));
         let keeping =
             |base: &Overrides, kept: &[Decision]| keep_only(base, &all, &[kept, &neighbours].concat());
@@ -286,6 +291,7 @@ impl<'a> Shrinker<'a> {
             round += 1;
             // Removing all at once gets one attempt, since a failure that needs no fault usually recurs.
             let attempts = if timing.is_empty() || kept(0).is_empty() { 1 } else { attempts };
+            // The first `count` candidates are the first attempts at each removal, the next are the second, and so on.
             let candidate = |nth: usize| {
                 let mut overrides = keeping(&best.borrow(), &kept(nth % count));
                 if let attempt @ 1.. = nth / count {

@@ -80,12 +80,14 @@ impl Shrinker<'_> {
         {
             return Ok(());
         }
+        // Calm all streams of preemptions.
         point.base = keep_only(&point.base, &switches, &[]);
         let attempts = (self.candidates.left() / 4).min(MIN_ATTEMPTS);
         let redrawn = |salt: usize| point.redraw(salt as u64);
         let Some(found) = self.candidates.first(attempts as usize, &redrawn)? else { return Ok(()) };
         let before = std::mem::replace(&mut self.overrides, redrawn(found));
         self.refresh()?;
+        // The new run is of use only if it still fails with an override for each decision instead of the redraw.
         if self.replace_redraws()? {
             return self.calm_all_streams();
         }
@@ -99,6 +101,7 @@ impl Shrinker<'_> {
         RedrawPoint { after: fault_plan_end(&self.decisions), base: self.overrides.clone() }
     }
 
+    /// Switches to ever shorter redraws from `point` while too many decisions remain. Returns whether it found any.
     fn redraw_from(&mut self, point: &RedrawPoint) -> Result<bool, CommandError> {
         let (mut is_shorter, mut salt) = (false, 0);
         // A liveness violation takes a certain time in any case, and a run that ended its process has no count of

@@ -16,6 +16,7 @@ impl Shrinker<'_> {
     pub(super) fn remove_stalls(&mut self) -> Result<(), CommandError> {
         // Only executables draw a speed. A linked process has one stream for all its preemptions.
         let has_executables = self.decisions.iter().any(|decision| decision.stream.starts_with("speed/"));
+        // A stall is a decision of a stream `switches/…`.
         let mut stalls = self.select(is_switch);
         if !has_executables || stalls.is_empty() || !self.overrides.redraws.is_empty() {
             return Ok(());
@@ -25,6 +26,7 @@ impl Shrinker<'_> {
         base.calm(Overrides::SWITCHES);
         // Prefer a schedule without random choices, since these would shift with each stall that is removed.
         let of_schedule = self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule);
+        // `keep_only` turns off the streams of its second argument, and adds overrides for its third.
         let steady = keep_only(&base, &of_schedule, &[]);
         let bases = [steady, base];
         let Some(found) = self.candidates.first(2, &|nth| keep_only(&bases[nth], &[], &stalls))? else {

@@ -27,6 +27,7 @@ impl Injector {
         !self.left().is_zero()
     }
 
+    /// Starts on `node` the action that the fault names, or else a random one that can run there.
     pub(super) async fn command(&self, due: &DueFault, node: NodeId) {
         let mut actions = self.shared.borrow().actions.all.clone();
         assert!(!actions.is_empty(), "a story with commands calls `Cluster::action` or `Stage::add_command`");
@@ -37,6 +38,7 @@ impl Injector {
         let Some(name) = due.pick(&Vec::from_iter(actions.into_keys())) else {
             return self.miss(due, "target of the command");
         };
+        // The node must be up. A random action also waits for its turn, after which the node must be a member.
         if due.is_drawn() && !(self.await_turn().await && self.topology.member_list.is_member(node))
             || !self.world.is_up(node)
         {
@@ -76,6 +78,7 @@ impl Injector {
 
     fn remove(&self, due: &DueFault, member: NodeId) {
         let members = self.topology.member_list.all(MemberStatus::Member);
+        // The last member never leaves, and a random change must stay within what the story tolerates.
         if !members.contains(&member) || members.len() < 2 || due.is_drawn() && !self.may_leave(member) {
             return self.miss(due, "member that can leave");
         }
@@ -111,6 +114,7 @@ impl Injector {
 
     /// Returns the index of the action in the record.
     fn report_action(&self, due: &DueFault, node: NodeId, name: &str, text: &str) -> Option<usize> {
+        // `report` logs at once. The dropped future would only wait for the end of a fault.
         drop(self.report(
             due,
             &[node],

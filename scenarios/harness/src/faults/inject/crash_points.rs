@@ -40,10 +40,12 @@ impl Injector {
         active::crash_if(world, move |server, point| {
             let Some(index) = plan.iter().position(|it| it.point == point) else { return false };
             let (crashes, probability) = (plan[index], &probabilities[index]);
+            // The number of similar syncs so far divides the probability, so that rare syncs are preferred.
             let similar = match crashes.prefers_rare_from {
                 Some(_) => syncs.borrow_mut().add(server, &world.synced_path(server).unwrap_or_default()),
                 None => 1,
             };
+            // Stay within `max_down`, and add no fault while the check `progress` waits for a stalled majority.
             let may_crash = crashes.prefers_rare_from.is_none_or(|from| this.now() >= from)
                 && this.topology.servers.contains(&server)
                 && this.has_room_for(server, Kind::Crashes)
@@ -51,8 +53,10 @@ impl Injector {
             if !may_crash || !streams[index].chance(Ratio::from_f64(probability.get() / f64::from(similar))) {
                 return false;
             }
+            // Crashes become rarer, so that servers make progress.
             probability.set(probability.get() / 2.0);
             let reservation = this.active.impose(world, vec![Effect::Outage(server, Kind::Crashes)]);
+            // `happens` is true unless shrinking has removed this crash.
             happens(world, point.into())
                 && sender.unbounded_send(CrashedServer { server, crashes, reservation }).is_ok()
         });
@@ -67,6 +71,7 @@ impl Injector {
             let cause = Some(FaultTrigger::Point(crashes.point));
             let track = &mut PlannerState { cause, ..PlannerState::default() };
             drop(reservation);
+            // The server is already down, and `Fixed` keeps the injector from skipping the fault and its restart.
             if let Some(due) = self.due(Fault { origin: FaultOrigin::Fixed, ..fault }, track).await {
                 self.strike(due).await;
             }

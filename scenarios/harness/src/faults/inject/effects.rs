@@ -49,6 +49,7 @@ impl Injector {
     pub(super) async fn partition(&self, due: &DueFault) {
         let cuts = self.cuts_of(due);
         let targets = &due.nodes.targets;
+        // Skip a partition whose targets are all spare or removed servers.
         if cuts.is_empty() || !targets.is_empty() && targets.iter().all(|it| self.is_stopped(*it)) {
             return;
         }
@@ -75,12 +76,14 @@ impl Injector {
     fn cuts_of(&self, due: &DueFault) -> Vec<NetworkCut> {
         let TargetNodes { targets, others, ranking } = &due.nodes;
         let Fault { mut shape, mut divides_clients, random, .. } = due.fault;
+        // The top bit of `random` decides the direction of a one-way partition.
         let cuts_from =
             |others: &[NodeId], shape: PartitionShape| shape.cuts(targets, others, random >> 63 == 0);
         if !due.fault.targets.others.is_empty() {
             return cuts_from(others, shape);
         }
         let (clients, has_peers) = (&self.topology.clients, ranking.len() > 1);
+        // If the servers talk only to clients, a cut between servers alone would block nothing.
         if due.is_drawn() && has_peers && self.topology.are_peers_silent(self.world) {
             divides_clients = true;
             shape = PartitionShape::IsolateOne;
@@ -92,6 +95,7 @@ impl Injector {
         {
             (0..).zip(clients).for_each(|(nth, client)| cut.add(*client, random.rotate_right(nth) & 1 == 0));
         }
+        // Exempt servers get no faults of their own, but an isolated target must not reach them either.
         match shape {
             // These shapes cut only some links between the servers.
             PartitionShape::Bridge | PartitionShape::Ring if ranking.len() > 2 => {}
@@ -125,6 +129,7 @@ impl Injector {
         let effects = match kind {
             Kind::Pauses | Kind::ClientPauses => vec![Effect::Paused(node)],
             Kind::Clocks => match *setting {
+                // A periodic change of a clock is undone only at the end of the storm, unless it is a freeze.
                 Some(Setting::Clock(fault))
                     if *origin == FaultOrigin::Periodic && fault != ClockFault::Freeze =>
                 {
@@ -152,6 +157,7 @@ impl Injector {
             Kind::SlowNodes => {
                 // From 25 ms to 1.6 s.
                 let delay = Duration::from_millis(25 << (random % 7));
+                // If `due.end` is set, a later step ends the fault, so its duration is not known yet.
                 let lasts = if due.end.is_some() { String::new() } else { format!(" for {}", span(left)) };
                 self.mark(due, node, &format!("its messages and syncs take {}{lasts}", span(delay)));
                 let others = self.topology.nodes().into_iter().chain(self.topology.exempt.clone());
@@ -276,6 +282,7 @@ impl Injector {
         self.active.impose(self.world, vec![Effect::Holding(node)]).during(end).await;
     }
 
+    /// Lets the story move a host name to another server, and logs the move.
     fn fail_over(&self, due: &DueFault, node: NodeId) {
         let move_name = self.shared.borrow().hooks.on_failover.clone();
         let Some(Failover { name, from, to }) = move_name.and_then(|move_name| move_name(node)) else {

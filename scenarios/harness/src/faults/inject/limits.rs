@@ -32,6 +32,7 @@ impl Injector {
             Kind::Clocks if nodes.ranking.is_empty() => Vec::from_iter(due.pick(&self.topology.clients)),
             // Only a minority may lose data, but after a change of members the same servers may be a majority.
             kind if kind.destroys_data() && self.topology.member_list.has_changed() => return,
+            // No further server may lose data, so strike one that already has.
             kind if kind.destroys_data() && !nodes.targets.iter().all(|it| self.may_lose_data(*it)) => {
                 Vec::from_iter(due.pick(&self.shared.borrow().losses.servers()))
             }
@@ -44,6 +45,7 @@ impl Injector {
 
     async fn strike_node(self: &Rc<Self>, due: &DueFault, node: NodeId) {
         let kind = due.fault.kind;
+        // `is_stopped` means a spare or removed server.
         if self.is_stopped(node) && kind != Kind::Upgrades {
             return self.miss(due, "member that can get the fault");
         }
@@ -51,6 +53,7 @@ impl Injector {
             return self.affect(due, node).await;
         }
         let is_busy = || due.is_drawn() && self.active.outage_of(node).is_some();
+        // A spared file, such as a lock file, is one whose change must not trigger a crash.
         let is_at_spared_file = matches!(due.cause, Some(FaultTrigger::Event { .. }))
             && self.past.borrow().at_spared_file.contains(&node);
         match kind {
@@ -75,8 +78,10 @@ impl Injector {
     /// Counts a restarted server as down until it is ready. Meanwhile it may itself be struck again.
     async fn await_readiness(&self, node: NodeId) {
         let ready = self.shared.borrow().hooks.ready.clone();
+        // Readiness matters only if `max_down` is a real limit, and further outages may follow.
         let matters =
             self.max_down < self.topology.servers.len() && (self.has_late_outages || !self.left().is_zero());
+        // Only a storm of random faults has an `end`.
         if let Some((ready, end)) = ready.zip(self.end)
             && matters
             && !self.active.has(Effect::Unready(node))
@@ -84,6 +89,7 @@ impl Injector {
             let unready = self.active.impose(self.world, vec![Effect::Unready(node)]);
             let limit = async {
                 self.until(end).await;
+                // A server that has lost data may never become ready.
                 if self.has_late_outages && !self.shared.borrow().losses.explain(node, self.world.now()) {
                     sleep(LATE_READINESS).await;
                 }
@@ -92,6 +98,7 @@ impl Injector {
         }
     }
 
+    /// Returns whether an outage of this node stays within `max_down`.
     pub(super) fn has_room_for(&self, node: NodeId, kind: Kind) -> bool {
         let member_list = &self.topology.member_list;
         if !member_list.is_member(node) {
@@ -124,6 +131,8 @@ impl Injector {
         }
     }
 
+    /// Returns whether a server may leave or join: it gets faults, no old request to add or remove it may still take
+    /// effect, and no server has lost data.
     pub(super) fn may_change(&self, server: NodeId) -> bool {
         self.topology.servers.contains(&server)
             && !self.topology.member_list.is_doubtful(server)
@@ -167,6 +176,7 @@ impl Injector {
         self.shared.borrow().losses.servers().len() < most
     }
 
+    /// Returns whether the storm is suspended, because the check `progress` waits for a majority to respond.
     pub(super) fn is_stalled(&self) -> bool {
         self.waits_for_progress && self.shared.borrow().progress.is_stalled
     }

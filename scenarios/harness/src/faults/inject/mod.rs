@@ -99,10 +99,12 @@ struct DueFault {
     nodes: TargetNodes,
     /// The time of the storm at which it ends, or is expected to.
     until: Duration,
+    /// The signal of its end, if a later step ends it instead of the time.
     end: Option<FaultEnd>,
     cause: Option<FaultTrigger>,
     /// The suspended thread, if the fault is a thread stall.
     held: Option<Occurrence>,
+    /// The wait that came before it.
     after: Option<FinishedWait>,
     round: Duration,
 }
@@ -174,6 +176,7 @@ impl Injector {
         let this = Rc::new(self);
         let _counter = this.script.map(|_| this.clone().count_events());
         active::begin_rates(this.world, &this.topology, &script.rates);
+        // Faults that may target the leader need samples of the traffic, from which it is guessed.
         let is_targeted = this.script.is_some() || planners.iter().any(|planner| !planner.is_periodic());
         let tracks = join_all(planners.into_iter().enumerate().map(|(nth, it)| this.follow(nth, it)));
         let storm = join3(this.until(script.lasts), tracks, this.crash_at_points(script));
@@ -195,10 +198,12 @@ impl Injector {
     fn count_events(self: Rc<Self>) -> impl Sized {
         next_event(Box::new(move |event| {
             self.past.borrow_mut().add(event, &self.topology.servers);
+            // Accept no event, so that this callback sees all of them.
             false
         }))
     }
 
+    /// Takes the steps of a planner as the track `number`, and returns when all its faults have ended.
     async fn follow(self: &Rc<Self>, number: usize, mut planner: Box<dyn Planner>) {
         let (mut track, mut running) = (PlannerState::default(), RunningFaults::default());
         let mut plan = |track: &PlannerState| planner.next(&self.view(track));
@@ -208,6 +213,7 @@ impl Injector {
                 if let Some(due) = running.during(self.take(step, number, &mut track)).await {
                     running.0.push(self.strike(due).boxed_local());
                 }
+                // Poll the faults once, so that this step takes effect before the next.
                 running.during(ready(())).await;
             }
         }
@@ -235,6 +241,7 @@ impl Injector {
         }
     }
 
+    /// Takes one step of the track `number`. Returns the fault to inject, if the step begins one.
     async fn take(
         self: &Rc<Self>,
         step: PlanStep,
@@ -248,6 +255,7 @@ impl Injector {
                 track.round = self.world.now();
             }
             PlanStep::Wait(wait) => {
+                // After a wait for a random event, the script gets a wait for the event that was chosen.
                 let resolved = self.wait(wait, track).await?;
                 self.edit_script(number, |steps| {
                     steps.pop();
@@ -349,6 +357,7 @@ impl PlannerState {
 }
 
 impl DueFault {
+    /// Returns whether a planner chose this fault at random, as opposed to a periodic or a fixed one.
     fn is_drawn(&self) -> bool {
         self.fault.origin == FaultOrigin::Drawn
     }

@@ -27,12 +27,14 @@ impl Injector {
         if !matches!(due.fault.kind, Kind::Commands | Kind::Membership) {
             self.shared.borrow_mut().actions.note_fault();
         }
+        // A restart at a disk change, a sync or a reply also counts as a fault of the kind `CrashPoints`.
         let is_at_point = match &due.cause {
             Some(FaultTrigger::Event { event, .. }) => matches!(event.action, Action::Changes { .. }),
             cause => cause.is_some(),
         };
         let point = (is_at_point && due.fault.kind.restarts()).then_some(Kind::CrashPoints);
         self.shared.borrow_mut().record.struck.extend(point.into_iter().chain([due.fault.kind]));
+        // Periodic faults get no entries, since reports give only their rates.
         let index = (due.fault.origin != FaultOrigin::Periodic).then(|| {
             let entry = self.entry(due, targets, text, parts);
             let mut shared = self.shared.borrow_mut();
@@ -89,6 +91,7 @@ impl Injector {
             variant: kind.has_variants().then(|| format!("{random:x}")),
         };
         let indices = |nodes: &[NodeId]| nodes.iter().filter_map(|node| self.index_of(*node)).collect();
+        // A reported leader counts only if it was looked up in the planner's current round. Otherwise guess it.
         let named = self.leader.get().filter(|it| it.at >= due.round && due.is_drawn()).map(|it| it.node);
         let leader = || named.or_else(|| self.traffic.dominant(&self.topology.possible_leaders(world)));
         let is_at_crash_point = matches!(due.cause, Some(FaultTrigger::Point(_)));
@@ -97,6 +100,7 @@ impl Injector {
         // A crash keeps the page cache, so it has the same effect at the beginning of a sync as at its end.
         let is_early =
             kind == Kind::Crashes && matches!(due.cause, Some(FaultTrigger::Point(CrashPoint::Synced)));
+        // What another run needs to repeat a random fault. Only storms with a fault strategy have a `script`.
         let applied = self.script.filter(|_| due.is_drawn() || is_at_crash_point).map(|storm| AppliedFault {
             storm,
             kind,

@@ -36,6 +36,7 @@ impl Injector {
         let servers = &self.topology.servers;
         let named =
             targets.among.iter().filter_map(|name| self.world.id(name)).filter(|it| servers.contains(it));
+        // The servers that `among` names come first, and `roles` orders them. The others are appended.
         let mut ranking = if targets.among.is_empty() { servers.clone() } else { named.collect() };
         if let Some(roles) = targets.roles {
             // Resume the thread of the latest event, since a suspended server could not say that it leads.
@@ -63,6 +64,7 @@ impl Injector {
 
     /// Shuffles the servers, with unavailable ones last and, if `roles.is_targeted`, the leader first.
     async fn rank(&self, mut servers: Vec<NodeId>, roles: ServerOrder) -> Vec<NodeId> {
+        // Steps with the same `roles` share one order, so that they can strike the same server.
         if let Some(known) = self.rankings.borrow().get(&roles.random) {
             return known.clone();
         }

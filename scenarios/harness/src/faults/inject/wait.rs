@@ -41,7 +41,9 @@ fn constant_words(line: &str) -> impl Iterator<Item = &str> {
 pub(super) enum FaultTrigger {
     /// This server has begun a sync.
     Sync(NodeId),
+    /// A server has crashed right after a sync or right before a reply.
     Point(CrashPoint),
+    /// A log line, disk change, connection or message, with its virtual time.
     Event {
         event: Event,
         at: Duration,
@@ -64,6 +66,7 @@ impl Injector {
     pub(super) async fn wait(self: &Rc<Self>, wait: Wait, track: &mut PlannerState) -> Option<Wait> {
         track.forget_wait();
         track.round = self.world.now();
+        // Once a planner has waited for writes, its positions in the storm have a count of writes as well as a time.
         track.follows_progress |= wait.writes.is_some();
         let (follows_progress, deadline) = (track.follows_progress, self.now() + wait.timeout);
         let position = || StormPosition { at: self.now(), writes: follows_progress.then(|| self.writes()) };
@@ -80,16 +83,22 @@ impl Injector {
         let awaited = track.cause.as_ref().and_then(|cause| self.awaited(cause));
         // Choose where a run that repeats this fault will begin to wait.
         let from = match event {
+            // An event of a planner that counts writes: where this wait began.
             Some(_) if follows_progress => from,
+            // A rare event: a little before it came, in case it comes earlier in that run.
             Some(event) if self.past.borrow().count(event) <= COMMON => {
                 StormPosition { at: to.at.saturating_sub(TOLERANCE), ..to }
             }
+            // The awaited writes were acknowledged: at the same count of writes.
             _ if goal.is_some_and(|goal| self.writes() >= goal) => to,
+            // A common event, a sync or a timeout: at the time at which this wait ended.
             _ => StormPosition { writes: None, ..to },
         };
+        // A wait for time alone needs no record, since the fault has its own time.
         track.waited =
             (follows_progress || awaited.is_some()).then_some(FinishedWait { from, event: awaited, to });
         match wait.event? {
+            // Only a storm of random faults has an `end`, so this is a log line that a fixed sequence awaits.
             EventPattern::Text(text) if self.end.is_none() => {
                 track.printer = event.map(|it| it.node);
                 if event.is_none() {
@@ -105,6 +114,7 @@ impl Injector {
         }
     }
 
+    /// Waits until the storm has `goal` acknowledged writes, or until none has come for `timeout`.
     async fn reach_writes(&self, goal: u64, timeout: Duration) {
         let is_burst = goal - self.writes() >= BURST;
         self.shared.borrow_mut().progress.wants_writes = is_burst;
@@ -118,6 +128,7 @@ impl Injector {
         self.shared.borrow_mut().progress.wants_writes = false;
     }
 
+    /// Awaits the event of `wait` on `nodes`, where an empty list means all. Without an event it never ends.
     async fn next_cause(
         self: &Rc<Self>,
         wait: &Wait,
@@ -136,9 +147,11 @@ impl Injector {
                 self.world.next_sync(node).await;
                 return self.world.is_up(node).then_some(FaultTrigger::Sync(node));
             }
+            // Let a random client send a request now, so that the servers soon exchange messages.
             EventPattern::Send => {
                 self.shared.borrow_mut().progress.prompt_client(wait.targets.roles?.random >> 8)
             }
+            // By default only linked processes and executables emit events.
             EventPattern::Text(_) => include_native_nodes(),
             _ => {}
         }
@@ -147,12 +160,14 @@ impl Injector {
             let (past, servers) = (this.past.borrow(), &this.topology.servers);
             match (&pattern, &event.action) {
                 _ if !nodes.is_empty() && !nodes.contains(&event.node) => false,
+                // No fault may begin at a change of a spared file, or while the check `progress` waits for the servers.
                 _ if past.spares(event) || this.is_stalled() => false,
                 (EventPattern::Text(text), Action::Printed(line)) => line.contains(text),
                 (EventPattern::Line(text), Action::Printed(line)) => {
                     constant_words(line).eq(constant_words(text))
                 }
                 (EventPattern::Send, Action::Sent { to, .. }) => servers.contains(to),
+                // Similar events share a hash, their shape. Each shape gets one chance on each node.
                 (EventPattern::Any(choice), _) => {
                     tried.borrow_mut().insert((event.node, event.shape))
                         && past.chooses(choice, event, servers)
@@ -161,6 +176,7 @@ impl Injector {
                 _ => false,
             }
         };
+        // The thread of the event stays suspended while `track` keeps the occurrence.
         let occurrence = track.occurrence.insert(next_event_down_to(level, Box::new(matches)).await);
         Some(FaultTrigger::Event { event: occurrence.event.clone(), at: self.world.now() })
     }
@@ -171,6 +187,7 @@ impl Injector {
         let shape = *past.last_changes.get(&server)?;
         let to = StormPosition { at: self.now().saturating_sub(USUAL_SYNC), writes: None };
         let event = Some(AwaitedEvent { server: self.index_of(server)?, like: EventPattern::Shape(shape) });
+        // A rare change is awaited from the beginning of the storm, and a common one only from its time.
         let from = if past.counts[&shape] <= COMMON { StormPosition::default() } else { to };
         Some(FinishedWait { from, event, to })
     }

@@ -44,6 +44,7 @@ enum NextAction {
     Fault(Box<Fault>),
 }
 
+/// Draws a planner for some of the actions and changes of members. One of them is never left out.
 pub(super) fn draw(context: &PlanInputs<'_>, times: StormTimes, rng: &mut SmallRng) -> Vec<Box<dyn Planner>> {
     let mut names = Vec::new();
     if context.weather.has(Kind::Commands) {
@@ -110,7 +111,9 @@ impl ActionPlanner {
         if member_list.is_changing() {
             return None;
         }
+        // A server is doubtful if an old request to add or remove it may still take effect.
         let absent = servers(&|it| member_list.is_absent(it) && !member_list.is_doubtful(it));
+        // A cluster that has shrunk grows again first. Otherwise a join and a leave are equally likely.
         if member_list.all(MemberStatus::Member).len() < member_list.initial_size()
             || !absent.is_empty() && self.rng.percent(50)
         {
@@ -121,6 +124,7 @@ impl ActionPlanner {
         self.targeted(Kind::Membership, MemberChange::Leave.name(), &members, view)
     }
 
+    /// Plans the action `name` on one of `targets`, preferably the leader. Returns `None` if there are none.
     fn targeted(
         &mut self,
         kind: Kind,
@@ -136,6 +140,7 @@ impl ActionPlanner {
         Some(Fault { command: Some(name.into()), awaits_ready, ..fault })
     }
 
+    /// Draws an order of the servers, which puts the leader first in `targeted` percent of the cases.
     fn roles(&mut self, targeted: u64) -> ServerOrder {
         ServerOrder::new(self.rng.below(u64::MAX), self.rng.percent(targeted))
     }
@@ -173,6 +178,7 @@ impl ActionPlanner {
             None => PlanStep::Sleep(rng.duration(takes, 4)),
         };
         let fault = Fault::new(kind, targets, rng.duration(self.scale / 5, 6), rng.below(u64::MAX));
+        // 20 % of the partitions cut only one direction or some of the links.
         Some(vec![wait, PlanStep::Begin(fault.with_drawn_cut(rng, 20))])
     }
 }

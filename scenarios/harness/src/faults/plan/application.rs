@@ -45,6 +45,7 @@ fn interruptions(weather: &Weather, rng: &mut SmallRng, targets: FaultTargets) -
     while at < storm && strikes.len() < MAX_INTERRUPTIONS {
         // A pause has an effect only if it outlasts a timeout.
         let lasts = rng.duration(if kind == Pauses { storm / 3 } else { storm / 12 }, 2).min(storm - at);
+        // `false` gives the leader no preference. The random number also picks the client that sends a request.
         let roles = ServerOrder::new(rng.below(u64::MAX), false);
         let fault =
             Fault::new(kind, FaultTargets { roles: Some(roles), ..targets.clone() }, lasts, roles.random);
@@ -65,6 +66,7 @@ impl StormPlan {
         let PlanInputs { world, weather, topology, .. } = *context;
         dependencies.first()?;
         let stream = RandomStream::Weather("application").open(world);
+        // `rarely_below` returns a number for 75 % of the seeds, and `None` for the others.
         let rng = &mut SmallRng(stream.rarely_below(Ratio::percent(75), 1 << 52)?);
         let targets = FaultTargets::at(world, &[rng.pick(dependencies)?]);
         let named = |name: &str, mut plan: Self| {
@@ -81,6 +83,7 @@ impl StormPlan {
         if let Some(plan) = planned.as_mut().filter(|_| mix != StrategyMix::default()) {
             plan.remark = Some("--strategy does not apply to the seeds that interrupt a dependency".into());
         }
+        // The remaining seeds get a usual fault strategy, from which all but the dependencies are exempt.
         planned.or_else(|| {
             let spared = topology.servers.iter().filter(|node| !dependencies.contains(node));
             let spared = Vec::from_iter(spared.map(|node| world.name(*node)));

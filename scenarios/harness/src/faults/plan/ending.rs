@@ -51,6 +51,7 @@ pub(crate) fn final_outage(
 ) -> Option<Box<dyn Planner>> {
     let lasts = weather.final_outage?;
     let stream = RandomStream::Weather("final outage").open(world);
+    // A random order of the servers, with the leader first in half of the seeds.
     let roles = ServerOrder::new(stream.next_u64(), stream.below(2) == 0);
     let among = Vec::from_iter(topology.pick_group(stream.next_u64()).into_iter().map(|it| world.name(it)));
     let targets = FaultTargets::ranks(roles, 0..minority(among.len()));

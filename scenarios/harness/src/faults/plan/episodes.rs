@@ -116,6 +116,7 @@ impl EpisodePlanner {
         whole.mul_f64(self.stream.range(least * 10_000..most * 10_000) as f64 / 1e6)
     }
 
+    /// Draws an order of the servers, which puts the leader first in 60 % of the cases.
     fn roles(&self) -> ServerOrder {
         ServerOrder::new(self.stream.next_u64(), self.percent(60))
     }
@@ -135,6 +136,7 @@ impl EpisodePlanner {
                 1 | 2 => before.at + self.share(before.fault.lasts, 0, 100),
                 _ => after,
             };
+            // Strike the leader of that time, the next server, or the same one unless it may still be down.
             match self.stream.below(4) {
                 0 => (roles, rank) = (ServerOrder { is_targeted: true, ..self.roles() }, 0),
                 1 => rank += 1,
@@ -215,6 +217,7 @@ impl EpisodePlanner {
     fn add(&mut self, at: Duration, roles: ServerOrder, rank: usize) -> Option<TimedFault> {
         let kind = *self.unused.last().or_else(|| self.stream.pick(&self.kinds))?;
         let overlapping = || self.strikes.iter().filter(|other| other.end() >= at);
+        // The number of servers that this fault may strike.
         let room = match kind {
             _ if at >= self.storm => 0,
             // A second partition mostly leaves no majority, and then nothing happens.
@@ -235,6 +238,7 @@ impl EpisodePlanner {
         };
         self.unused.pop();
         let restarts = kind.destroys_data() || kind.restarts();
+        // The percentage of such faults that are brief.
         let blinks = match (restarts, self.servers) {
             (true, 1) => 90,
             (true, _) => 50,

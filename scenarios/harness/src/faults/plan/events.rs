@@ -13,6 +13,7 @@ use crate::faults::step::{
 use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
+/// The longest sleep between a log line or a network event and its fault.
 const MAX_DELAY: Duration = Duration::from_millis(64);
 
 /// A planner that repeatedly waits for an event of one source, such as the disk, and responds with a fault.
@@ -55,6 +56,7 @@ pub(super) fn draw(context: &PlanInputs<'_>, times: StormTimes, rng: &mut SmallR
     for _ in 0..=rng.below(3) {
         let Some(source) = rng.pick(&sources) else { break };
         sources.retain(|other| *other != source);
+        // The percentages with which a new kind of event, and a common one, triggers a fault.
         let if_new = 15 << rng.below(3);
         let if_common = if let Recovery | LargeMessages = source { if_new } else { if_new / 5 };
         planners.push(Box::new(EventPlanner {
@@ -95,6 +97,7 @@ impl EventPlanner {
         }
         let peers = &Vec::from_iter(view.topology.peers_of(event.node).copied());
         let mut targets = vec![event.node];
+        // Sometimes restart all replicas at once, or strike the receiver instead of the sender.
         match event.action {
             _ if kind.restarts() && rng.percent(15) => {
                 targets.extend(peers.iter().filter(|it| **it != event.node))
@@ -106,6 +109,7 @@ impl EventPlanner {
         }
         let mut steps = Vec::new();
         if source == EventSource::Disk && kind.restarts() && rng.percent(65) {
+            // First suspend the thread before its disk change, while the other threads continue.
             steps = hold(&self.weather, view, rng);
         } else if !matches!(event.action, Action::Changes { .. }) && kind != Kind::Holds && rng.percent(70) {
             steps.push(PlanStep::Sleep(rng.duration(MAX_DELAY, 7)));
@@ -113,6 +117,7 @@ impl EventPlanner {
         let is_brief = rng.percent(if kind.restarts() || source == EventSource::Disk { 85 } else { 15 });
         let lasts = if is_brief { rng.duration(scale / 50, 6) } else { rng.duration(scale * 2 / 5, 2) };
         let fault = Fault::new(kind, FaultTargets::at(view.world, &targets), lasts, rng.below(u64::MAX));
+        // 40 % of the partitions cut only one direction or some of the links.
         steps.push(PlanStep::Begin(fault.with_drawn_cut(rng, 40)));
         if kind.restarts() && peers.len() > 2 && self.weather.has(Kind::Partitions) && rng.percent(20) {
             // Also isolate the leader, which would otherwise resend the data that the restarted server has lost.

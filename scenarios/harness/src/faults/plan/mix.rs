@@ -73,6 +73,7 @@ impl StrategyMix {
             self.all_weights()
         };
         let drawn = rng.below(weights.iter().sum());
+        // Take the first strategy at which the running sum of the weights exceeds `drawn`.
         STRATEGIES[(1..weights.len()).filter(|count| weights[..*count].iter().sum::<u64>() <= drawn).count()]
     }
 

@@ -62,10 +62,12 @@ impl StormPlan {
         let Some(style) = STYLE.open(*world).rarely_below(Ratio::ONE, 4) else {
             return Self::of(drawn, Vec::new());
         };
+        // Some kinds occur only in episodes, and a mild plan is one that may pass without any fault.
         let needs_episodes = Kind::that(Occurs::Episode).any(|kind| weather.has(kind)) || drawn.is_mild();
         if needs_episodes || style == 0 && !weather.every_kind {
             let episodes = episodes::draw(context, drawn.lasts, drawn.lasts);
             if !episodes.is_empty() {
+                // Remove the periodic partitions and outages. The argument says whether disk errors stay.
                 drawn.leave_room(topology.servers.len() == 1 || style == 1);
                 return Self::of(drawn, vec![Timeline::boxed(episodes)]);
             }

@@ -39,6 +39,7 @@ impl Planner for PeriodicPlanner {
         }
         Some(match self.draw(view, stream) {
             None => Vec::new(),
+            // A change of a clock needs no end, unless it is a freeze.
             Some(fault)
                 if fault.setting.is_some_and(|setting| setting != Setting::Clock(ClockFault::Freeze)) =>
             {
@@ -72,6 +73,7 @@ impl PeriodicPlanner {
                 let target = *nodes.get(usize::from(shape == PartitionShape::Bridge && nodes.len() > 2))?;
                 let mut fault = Fault { shape, ..fault_of(target) };
                 fault.targets.others = FaultTargets::at(world, &nodes).nodes;
+                // The top bit decides the direction of a one-way partition.
                 fault.random = if shape == PartitionShape::OneWay { stream.below(2) << 63 } else { 0 };
                 Some(fault)
             }
@@ -82,6 +84,7 @@ impl PeriodicPlanner {
             _ => {
                 nodes.retain(|node| view.topology.servers.contains(node) && world.is_up(*node));
                 let server = *stream.pick(&nodes)?;
+                // Skip the outage if as many servers are down as the story tolerates.
                 view.has_room.then(|| fault_of(server))
             }
         }

@@ -36,6 +36,7 @@ pub(crate) fn stretch(
     let span = faults.iter().map(|it| it.end.saturating_sub(first)).max().unwrap_or_default() * factor;
     // The clients need some time to write before the first fault.
     let lead = first.min(storm.saturating_sub(span).max(storm / 10)).mul_f64(1.0 - share * share / 5.0);
+    // If the stretched faults outlast the storm, this much is cut from their beginning.
     let skipped = ((last - first) * factor).min(span.saturating_sub(storm)).mul_f64(share);
     for fault in faults.iter_mut() {
         // A wait for a number of writes would not stretch, so replace it with its time.
@@ -89,6 +90,7 @@ struct RepeatPlanner {
 impl StormPlan {
     /// Replaces the faults of the strategy with those that another run had.
     pub(crate) fn repeat(&mut self, mut faults: Vec<AppliedFault>, servers: &[NodeId]) {
+        // A storm with random crash points causes such crashes by itself.
         faults.retain(|it| !it.is_at_crash_point || self.script.rates.crash_points.is_empty());
         let (mut waits, mut others) = (Vec::<TimedPart>::new(), Vec::new());
         for (fault, AppliedFault { after, at, until, end, .. }) in faults.iter().enumerate() {
@@ -132,6 +134,8 @@ impl Planner for RepeatPlanner {
         match part {
             FaultPart::Approach(position) => {
                 let count = |position: StormPosition| position.writes.unwrap_or_default();
+                // Wait for the missing writes, or else for the time. Unlike `Until`, `Sleep` keeps the latest event as
+                // the fault's trigger.
                 steps.push(match count(position).saturating_sub(count(self.recorded)) {
                     0 if fault.after.is_some() => PlanStep::Sleep(time_until(position.at)),
                     0 => PlanStep::Until(time_of(position.at)),
@@ -163,6 +167,7 @@ impl Planner for RepeatPlanner {
                     timeout: to.at.saturating_sub(from.at) + TOLERANCE,
                 }))
             }
+            // The wait was only for writes, which `Approach` has awaited.
             FaultPart::Await(FinishedWait { from, to, .. }) if from.writes.is_some() && from == to => {}
             FaultPart::Await(FinishedWait { from, to, .. }) => {
                 let timeout = time_until(to.at).min(to.at.saturating_sub(from.at));

@@ -67,6 +67,7 @@ pub(super) fn draw(
     };
     rotation.stalls =
         away == Partitions && rotation.restart.is_none() && weather.has(Stalls) && rng.percent(50);
+    // The typical length of a turn. `duration(max, n)` draws from `max / 2^n` to `max`.
     let pace = match away {
         Pauses => rng.duration(scale * 2 / 5, 2).min(scale / 5),
         _ if rotation.stalls => rng.duration(scale * 7 / 10, 1),
@@ -94,11 +95,13 @@ pub(super) fn draw(
 
 impl Rotation {
     fn turn(&self, rng: &mut SmallRng, at: Duration, lasts: Duration) -> Vec<TimedFault> {
+        // The leader is put first in 85 % of the turns, and servers that are cut off come last.
         let roles = ServerOrder::new(rng.below(u64::MAX), rng.percent(85)).preferring_connected();
         let details = SmallRng(rng.below(u64::MAX));
         let timed = |kind, at, lasts, ranks: &[usize]| {
             let targets =
                 FaultTargets { among: self.servers.clone(), ..FaultTargets::ranks(roles, ranks.to_vec()) };
+            // Each call draws from a copy of `details`, so a turn's partitions have one shape. 5 % are partial.
             let fault = Fault::new(kind, targets, lasts, details.0).with_drawn_cut(&mut { details }, 5);
             TimedFault::new(at, fault)
         };
@@ -113,6 +116,7 @@ impl Rotation {
             }
             strikes.push(timed(restart, at, rng.duration(self.scale / 50, 5), &[COMMON_SERVER]));
         }
+        // Whether the fault waits until the leader sends a message to a peer.
         let is_at_send = self.away == Kind::Pauses || strikes.is_empty() && rng.percent(50);
         let minority =
             Vec::from_iter((LEADER..=minority(self.servers.len())).filter(|rank| *rank != COMMON_SERVER));

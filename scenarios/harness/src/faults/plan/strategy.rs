@@ -49,6 +49,7 @@ impl StormPlan {
             Strategy::Events => planners = events::draw(&context, times, rng),
             Strategy::Rotation => {
                 let turns = rotation::draw(&context, times, rng);
+                // A resumed leader may give stale answers. Reads reveal these, unless a restart clears its memory.
                 wants_reads = turns.iter().any(|it| it.fault.kind == Kind::Pauses)
                     && !turns.iter().any(|it| it.fault.kind.restarts());
                 if !wants_reads {
@@ -113,6 +114,7 @@ fn without_restarts(weather: Weather) -> Weather {
     Kind::all().filter(restarts).fold(weather.without(Kind::CrashPoints), Weather::without)
 }
 
+/// Draws the base duration, of which the durations of faults are fractions.
 fn draw_scale(context: &PlanInputs<'_>, storm: Duration, rng: &mut SmallRng) -> Duration {
     if storm <= LONG_STORM || !context.weather.may_outlast_clients && rng.percent(25) {
         return storm;
@@ -134,6 +136,7 @@ fn draw_rates(
     if episodes.is_empty() {
         drawn.ensure_fault(weather, *world);
     } else {
+        // Remove the periodic partitions and outages. The argument says whether disk errors stay.
         drawn.leave_room(topology.servers.len() == 1 || rng.percent(25));
     }
     let rates = &mut drawn.rates;

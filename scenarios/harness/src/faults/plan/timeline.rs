@@ -54,6 +54,7 @@ impl TimedFault {
         };
         let [targets, others] = [targets, others].map(|all| all.into_iter().map(selector).collect());
         let drawn = RandomStream::Weather("details").open(world).next_u64();
+        // Unless the story names a variant, these kinds get the simplest, such as a disk that fails every operation.
         let is_plain = matches!(
             kind,
             Kind::Partitions | Kind::Holds | Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors
@@ -113,11 +114,13 @@ impl Timeline {
     fn begin(&mut self, mut due: TimedFault, view: &StormView<'_>) -> Vec<PlanStep> {
         if let Some(EventPattern::Text(_)) = due.awaits {
             self.postponed = (view.now + due.delay).saturating_sub(due.at);
+            // Skip the fault if its line was never printed.
             if view.event.is_none() {
                 return Vec::new();
             }
         }
         if due.names(|selector| matches!(selector, NodeSelector::Rank(_) | NodeSelector::FormerLeader)) {
+            // Order the servers with the leader first (`true`). Faults of the same time share that order.
             let random = (due.at + self.postponed).as_nanos() as u64;
             due.fault.targets.roles.get_or_insert(ServerOrder::new(random, true));
         }

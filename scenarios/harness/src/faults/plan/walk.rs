@@ -183,6 +183,7 @@ impl Planner for WalkPlanner {
             return None;
         }
         let member_list = &view.topology.member_list;
+        // If the members of this group can change, follow the present ones.
         if self.servers.iter().all(|server| member_list.has(*server)) {
             self.servers = view
                 .topology
@@ -251,6 +252,7 @@ impl WalkPlanner {
         self.servers.iter().copied().filter(|server| !self.away.contains(server)).collect()
     }
 
+    /// Draws what the next round waits for. `rng.duration(max, n)` is between `max / 2^n` and `max`.
     fn wait(&mut self, view: &StormView<'_>) -> Wait {
         let (present, scale, has_workload) = (self.present(), self.times.scale, self.has_workload);
         let (rng, odds) = (&mut self.rng, &self.odds);
@@ -286,6 +288,7 @@ impl WalkPlanner {
         }
     }
 
+    /// Plans steps 2 and 3 of a round, after its wait has ended.
     fn strike(&mut self, view: &StormView<'_>) -> Vec<PlanStep> {
         use NextMinority::{Empty, Others, Same, Victim};
         let mut present = self.present();
@@ -294,7 +297,9 @@ impl WalkPlanner {
         present.rotate_left(turn as usize);
         let leader = view.leader(&present);
         present.order_by_key(|server| Some(*server) != leader);
+        // The leader is now first, and is left out in half of the rounds.
         let candidates = &present[rng.below(present.len().min(2) as u64) as usize..];
+        // The server of the event, or else the leader if the walk targets elections, or else a random candidate.
         let victim = view.event.map(|it| it.node).or(self.line.and(leader)).or(rng.pick(candidates));
 
         let mut steps = if rng.percent(odds.hold) { hold(&self.weather, view, rng) } else { Vec::new() };
@@ -328,6 +333,7 @@ impl WalkPlanner {
         if let Victim | Others = next
             && let Some(kind) = rng.pick(&self.absences)
         {
+            // Put the victim first if it is to be away, and otherwise last.
             present.order_by_key(|server| (Some(*server) == victim) != (next == Victim));
             self.away = present.into_iter().take(self.minority).collect();
             // The servers of a minority are cut off together, or each alone.

@@ -20,6 +20,7 @@ use crate::support::{CommandError, SmallRng};
 
 /// The number of seeds that test whether the failure occurs without any fault.
 const FAULT_FREE_SEEDS: usize = 3;
+/// The most steps of the binary search for the storm's length.
 const BISECTIONS: usize = 4;
 
 /// The number of variations that are drawn at once. It must not depend on the number of workers.
@@ -65,6 +66,7 @@ impl Shrinker<'_> {
     /// Shrinks the last storm that a fault strategy has planned, within this share of the budget.
     pub(super) fn shrink_storm(&mut self, share: f64) -> PassResult {
         self.pin_scripts()?;
+        // Start from the current run, if it has a recorded storm to vary.
         let Some(own) = self.sample() else { return Ok(()) };
         let goal = self.candidates.goal();
         let smallest = SmallestRuns { goal, max_operations: self.max_operations, own, other: None };
@@ -73,6 +75,7 @@ impl Shrinker<'_> {
         let mut storm = StormSearch { search: self, smallest, tried, rng, share };
         storm.remove_all_faults()?;
         storm.bisect_length()?;
+        // Try the smallest run without the faults that occur periodically or at a rate, such as lost messages.
         storm.try_requests(vec![storm.smallest.of_all().without_background()])?;
         storm.vary(ShrinkPhase::Faults)?;
         storm.vary(ShrinkPhase::Operations)?;
@@ -90,6 +93,7 @@ impl Shrinker<'_> {
         let requests: Vec<_> = (0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)).collect();
         let goal = self.candidates.goal();
         let mut found = None;
+        // The deadline 1.0 allows the whole budget.
         self.candidates.first_accepted(&requests, 1.0, &mut |record| {
             found = FailingStorm::new(record)
                 .filter(|sample| sample.has(&goal) && sample.size.faults() <= current.size.faults());
@@ -173,6 +177,7 @@ impl StormSearch<'_, '_> {
                 return Ok(());
             }
             let rng = &mut self.rng;
+            // A run with few faults but too many operations sometimes loses operations even in the phase `Faults`.
             let variation = |_| {
                 let parent = rng.pick(&parents)?;
                 Some(match phase {
@@ -192,12 +197,14 @@ impl StormSearch<'_, '_> {
     }
 
     fn try_requests(&mut self, requests: Vec<RunRequest>) -> Result<bool, CommandError> {
+        // The deadline 1.0 allows the whole budget.
         self.try_until(requests, 1.0)
     }
 
     /// Runs the requests that are new, until one is kept. Returns whether one is.
     fn try_until(&mut self, mut requests: Vec<RunRequest>, deadline: f64) -> Result<bool, CommandError> {
         requests.retain(|request| self.tried.insert(hash(request)));
+        // `rank` orders runs by their number of faults, and then of operations.
         let before = self.smallest.own.rank();
         let kept = self
             .search
@@ -237,6 +244,7 @@ impl ShrinkPhase {
 }
 
 impl SmallestRuns {
+    /// Returns the smallest run with any failure.
     fn of_all(&self) -> &FailingStorm {
         self.other.as_ref().unwrap_or(&self.own)
     }

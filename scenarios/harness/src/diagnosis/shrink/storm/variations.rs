@@ -24,6 +24,7 @@ const WINDOW: usize = 8;
 pub(super) struct FailingStorm {
     pub(super) record: RecordedRun,
     pub(super) size: RunSize,
+    /// The source of requests for the same story under other seeds.
     similar: SimilarRuns,
     script: Script,
     /// The faults of whole nodes and links that took effect in this storm.
@@ -87,6 +88,7 @@ impl FailingStorm {
         })
     }
 
+    /// Returns a run whose steps wait for their recorded times instead of a number of acknowledged writes.
     pub(super) fn at_fixed_times(&self, seed: usize) -> RunRequest {
         let mut request = self.with_steps(self.steps.clone(), seed);
         for fault in request.rules.steps.iter_mut().flatten() {
@@ -149,6 +151,7 @@ impl FailingStorm {
         RunRequest { overrides: keep_only(&request.overrides, &all, &kept), ..request.clone() }
     }
 
+    /// Returns a run without about half of the optional clients, and perhaps with a steady workload or fixed times.
     fn with_lighter_load(&self, rng: &mut SmallRng) -> RunRequest {
         let mut request = self.moved_forward(self.steps.clone(), rng);
         let clients = RandomStream::Clients.to_string();
@@ -195,6 +198,7 @@ impl FailingStorm {
         if count == 0 {
             return Vec::new();
         }
+        // Each step is twice as likely as the one before it.
         let anchor = rng.skewed(self.steps.len());
         let mut lots = Vec::new();
         for (index, step) in self.steps.iter().enumerate() {
@@ -241,6 +245,7 @@ impl FailingStorm {
     /// times, and the background faults are removed.
     fn moved_forward(&self, mut steps: Vec<AppliedFault>, rng: &mut SmallRng) -> RunRequest {
         let beat = self.beat();
+        // `bridge` extends each fault until shortly before the next one on its server.
         let is_bridged = steps.len() < self.steps.len() && rng.percent(35) && bridge(&mut steps, beat);
         let stretch = if !is_bridged && rng.percent(20) { 2 } else { 1 };
         let mut draw = |percents: &[u32]| beat / 100 * rng.pick(percents).unwrap_or(100);
@@ -259,6 +264,7 @@ impl FailingStorm {
             close_gaps(&mut steps, gaps);
         }
         if rng.percent(25) {
+            // Depend less on luck: replace the waits for events by fixed times, and give disk faults a head start.
             widen(&mut steps, beat / 3);
         }
         let end = steps.iter().map(|fault| fault.end).max().unwrap_or(self.length() / 2) + tail;
@@ -271,6 +277,7 @@ impl FailingStorm {
         edited(self.with_steps(steps, seed), |script| {
             script.end_at(end);
             script.retain_background(|| keeps_rates && rng.percent(70));
+            // 0 is the index of the server that restarts first.
             let drawn = (may_restart && rng.percent(50)).then_some(0);
             script.final_restart = if has_room_for_restart { script.final_restart.or(drawn) } else { None };
         })

@@ -24,6 +24,7 @@ async fn endless(stage: Stage) {
     walk(&stage, u64::MAX, usize::MAX).await;
 }
 
+/// Hashes the winners of `steps` races, and fails as soon as the top 14 bits of the hash equal `failing`.
 async fn walk(stage: &Stage, failing: u64, steps: usize) {
     let mut at = 1_u64;
     for step in 0..steps {
