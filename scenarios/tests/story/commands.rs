@@ -79,6 +79,7 @@ fn gdb_stops_on_a_node_at_a_time() {
             debug(story, "--node db2 --at 2.5s").has(0, &["\"db2\" hit Temporary breakpoint", "db2 ticks 2"]);
         assert!(!ran.text.contains("db2 ticks 3"), "{}", ran.text);
     }
+    debug("tasks_tick", "--setting a=b").has(0, &["no setting `a`"]);
     debug("tasks_tick", "--node db3").has(0, &["no Rust code of a node called 'db3'"]);
     let line = "stormglass debug story/commands/processes_tick:1 --node db2 --at 2.5s -- -batch -ex continue";
     let ran = run(folder.path(), &Vec::from_iter(line.split(' '))).has(0, &["db2 ticks 4"]);

@@ -252,7 +252,7 @@ impl SavedRun {
     }
 }
 
-/// Returns the name of a finding's file, as the public `SavedRun::file_name` describes it.
+/// Returns the name of a finding's file, as the public `Finding::file_name` describes it.
 pub(crate) fn file_name(request: &RunRequest, overrides: &Overrides, until_ns: Option<u64>) -> String {
     let mut name = request.name();
     if !overrides.is_empty() || until_ns.is_some() {

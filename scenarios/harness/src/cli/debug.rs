@@ -165,6 +165,9 @@ impl DebugCommand {
         arguments.extend(self.at.map(|at| format!("--at={}s", at.as_secs_f64()).into()));
         arguments.extend(self.run.schedule.map(|schedule| format!("--schedule={schedule}").into()));
         arguments.extend(self.run.strategy.map(|strategy| format!("--strategy={strategy}").into()));
+        for (name, value) in self.run.pins.values() {
+            arguments.push(format!("--setting={name}={value}").into());
+        }
         arguments.extend(self.run.name.seed.map(|seed| format!("--seed={seed}").into()));
         arguments.extend(self.run.name.bug.as_ref().map(|bug| format!("--bug={bug}").into()));
         arguments.extend([&self.run.name.what].into_iter().chain(&self.run.name.rest).map(OsString::from));

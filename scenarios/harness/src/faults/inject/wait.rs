@@ -44,10 +44,7 @@ pub(super) enum FaultTrigger {
     /// A server has crashed right after a sync or right before a reply.
     Point(CrashPoint),
     /// A log line, disk change, connection or message, with its virtual time.
-    Event {
-        event: Event,
-        at: Duration,
-    },
+    Event { event: Event, at: Duration },
 }
 
 impl FaultTrigger {
