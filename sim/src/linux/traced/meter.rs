@@ -70,6 +70,10 @@ impl Meter {
         self.memory_read_at.take();
     }
 
+    pub(super) fn has_sample(&self) -> bool {
+        !self.time.get().is_zero()
+    }
+
     /// Makes the next sample read the memory.
     pub(super) fn expire(&self) {
         self.memory.set(0);

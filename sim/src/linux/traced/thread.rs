@@ -150,6 +150,8 @@ impl Thread {
         let changes = &machine.load.changes;
         let is_sampled =
             matches!(halt, Halt::StillSpins) || changes.replace(changes.get() + 1).is_multiple_of(SAMPLE);
+        // The samples also tell which programs have run, so even one that soon blocks needs its first.
+        let is_sampled = is_sampled || !space.meter.has_sample();
         Ok(is_sampled.then(|| self.measure()).flatten().map_or(halt, Halt::Exceeds))
     }
 
