@@ -249,8 +249,8 @@ fn check_has_editions() {
     Story::new("balance", "it is positive", function).edition(2).check(Seeds::one(1));
 }
 
-#[story(edition = 3)]
-#[should_panic(expected = "there is no edition 3")]
+#[story(edition = 4)]
+#[should_panic(expected = "there is no edition 4")]
 async fn an_unknown_edition_is_named(_: Stage) {}
 
 #[story(seeds = 2)]

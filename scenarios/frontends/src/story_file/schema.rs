@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use stormglass_harness::cluster::Feature;
-use stormglass_harness::internal::duration;
 use stormglass_harness::internal::workloads::values::Values;
+use stormglass_harness::internal::{Edition, duration};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
 use toml::Spanned;
@@ -30,6 +30,9 @@ pub(super) type Words = Spanned<Vec<String>>;
 pub(super) struct File {
     /// The version of the file format.
     format: Option<u32>,
+    /// The edition of the load, faults and checks. New stories should use 3.
+    #[serde(default, deserialize_with = "edition")]
+    pub(super) edition: Edition,
     /// The virtual time for each phase in which the story waits.
     pub(super) deadline: Option<Time>,
     /// The maximum CPU time for one run.
@@ -90,6 +93,10 @@ pub(super) struct File {
     pub(super) workload: Option<Spanned<WorkloadTable>>,
     /// The options of `stormglass check`, `progress`, `strict` and `partial-outages`.
     pub(super) check: Option<Spanned<BTreeMap<String, Spanned<toml::Value>>>>,
+}
+
+fn edition<'de, D: Deserializer<'de>>(from: D) -> Result<Edition, D::Error> {
+    Edition::of_story_file(u32::deserialize(from)?).map_err(D::Error::custom)
 }
 
 /// Nodes or clients that run the same program.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_check::{CheckSpec, CheckTable, Spelling};
 use stormglass_harness::cluster::PartialOutages;
 use stormglass_harness::internal::cluster::{AdviceSyntax, CompiledInvariant, DEADLINE, Strictness};
-use stormglass_harness::internal::{date, duration, recording};
+use stormglass_harness::internal::{Edition, date, duration, recording};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
 use stormglass_sim::inputs;
@@ -38,6 +38,7 @@ pub(super) struct Setup {
     /// The path of the file, as it was given.
     pub(super) name: String,
     pub(super) text: Vec<u8>,
+    pub(super) edition: Edition,
     pub(super) nodes: Vec<Member>,
     pub(super) clients: Vec<Member>,
     pub(super) replicas: Replicas,
@@ -138,6 +139,7 @@ impl Setup {
         Ok(Setup {
             name: name.to_owned(),
             text: text.to_vec(),
+            edition: file.edition,
             invariants: file.invariant.iter().map(invariants::parse).collect::<Result<_, _>>()?,
             weights: Weights::new(file, check.as_ref())?,
             check,
@@ -183,7 +185,7 @@ pub(super) const STORY_KEYS: [&str; 3] = [PROGRESS, PARTIAL_OUTAGES, STRICT];
 
 pub(super) fn strictness(file: &File) -> Result<Strictness, StoryFileError> {
     let given = file.check.as_ref().and_then(|table| table.get_ref().get(STRICT));
-    let is_strict = given.map_or(Ok(false), |given| {
+    let is_strict = given.map_or(Ok(file.edition.has_strict_defaults), |given| {
         text_of(given.get_ref()).parse().map_err(|_| StoryFileError::at(given, "`strict` is true or false"))
     })?;
     Ok(Strictness { is_strict, partial_outages: partial_outages(file)?, syntax: AdviceSyntax::Toml })

@@ -66,7 +66,9 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
                 let why = "a string here is a URL or a text of the log; write a command as a list: [\"program\", \"argument\"]";
                 return Err(StoryFileError::at(value, why));
             }
-            ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
+            ("count" | "processors" | "rate" | "max-down" | "seeds-per-start" | "edition", _) => {
+                unquote(value, text)
+            }
             ("strict" | "job" | "idle" | "static-state" | "workload", _) => unquote(value, text),
             ("spares" | "max-actions" | "keep-data" | "start-after-join", _) => unquote(value, text),
             ("memory", _) => normalize_size(value)?,

@@ -124,6 +124,7 @@ impl Types {
             "bool" => json!({ "type": "boolean" }),
             "f64" => json!({ "type": "number" }),
             "u16" | "u32" | "u64" | "usize" => json!({ "type": "integer", "minimum": 0 }),
+            "Edition" => json!({ "enum": [1, 2, 3] }),
             name if name.starts_with("NonZero") => json!({ "type": "integer", "minimum": 1 }),
             "Time" => json!({ "type": "string", "pattern": "^[0-9.]" }),
             "Words" => json!({ "type": ["array", "string"], "items": scalar }),

@@ -109,7 +109,7 @@ struct ServerGroup {
 }
 
 impl Stage {
-    /// Begins a [cluster test](crate::cluster). The story must have `edition = 2`.
+    /// Begins a [cluster test](crate::cluster). The story must have `edition = 2` or later.
     pub fn cluster(&self) -> Cluster {
         Cluster {
             stage: self.clone(),
@@ -123,7 +123,7 @@ impl Stage {
             leader_line: None,
             invariants: Vec::new(),
             strictness: Strictness {
-                is_strict: false,
+                is_strict: self.context().edition().has_strict_defaults,
                 partial_outages: PartialOutages::Auto,
                 syntax: AdviceSyntax::Rust,
             },

@@ -42,6 +42,8 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     connect: OnServer<C>,
     call: UserCall<C, Op, Reply>,
 ) {
+    let is_distinctive = cluster.stage.context().edition().has_strict_defaults;
+    let workload = if is_distinctive { workload.distinctive_values() } else { workload };
     let mut test = or_end(&cluster.stage, ClusterTest::new(&cluster, plan(&cluster, &workload))).await;
     test.may_block = workload.may_block;
     let workload =

@@ -40,6 +40,7 @@ pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::prefix::set_prefix;
 pub use crate::support::test_program::TestProgram;
+pub use crate::support::versions::Edition;
 pub use crate::support::{
     CommandError, CommandResult, FileKind, HISTORY_HEADER, LogLevel, LogLine, Stopwatch, bytes, date,
     duration, os, print_json, print_line, print_note, printable, shell_word, span, wrapped,

@@ -33,11 +33,12 @@ impl StoryRules {
 }
 
 impl Story {
-    /// Sets the edition of the rules. The default is 1, and new stories should use 2.
+    /// Sets the edition of the rules. The default is 1, and new stories should use 3.
     ///
     /// In edition 2 a run fails if any task or thread panics, a main function returns an error or
     /// exits with a code other than 0, or a client does not finish. An async main function gets the
-    /// runtime of `#[tokio::main]`. The manual has the details in `docs/reference/rust-tests.md`.
+    /// runtime of `#[tokio::main]`. Edition 3 is also strict, has more default faults, and lets each seed
+    /// draw its conditions. The manual has the details in `docs/reference/rust-tests.md`.
     ///
     /// # Panics
     /// If there is no such edition.
@@ -47,6 +48,13 @@ impl Story {
             Ok(edition) => self.rules.edition = edition,
             Err(why) => panic!("{why}"),
         }
+        self
+    }
+
+    /// Sets the edition of a story that a front end has built.
+    #[doc(hidden)]
+    pub fn with_edition(mut self, edition: Edition) -> Story {
+        self.rules.edition = edition;
         self
     }
 

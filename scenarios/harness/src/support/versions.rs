@@ -1,4 +1,4 @@
-//! The table of versions: what each format of findings and each edition of Rust stories switches on.
+//! The table of versions: what each format of findings and each edition of tests switches on.
 //!
 //! An old finding must replay as it ran, and an old test must keep passing. Code whose behaviour has changed asks
 //! for a named switch, and only this file compares the numbers.
@@ -120,10 +120,10 @@ pub(crate) fn original_format(stored: u32, mut take_marker: impl FnMut(&str) -> 
     markers.into_iter().filter(|(name, _)| take_marker(name)).map(|(_, format)| format).fold(stored, u32::min)
 }
 
-/// The rules by which a Rust story is checked; by default those of edition 1. A new rule that could fail a correct,
-/// existing test needs a new edition.
+/// The load, faults and checks of a test; by default those of edition 1. Released editions are frozen, so whatever
+/// could fail a correct, existing test needs a new one.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Edition {
+pub struct Edition {
     /// Caught panics, errors and unfinished client processes are failures instead of warnings.
     pub(crate) fails_on_errors: bool,
     /// The story waits for client processes to finish, and for servers to recover.
@@ -134,12 +134,23 @@ pub(crate) struct Edition {
     pub(crate) has_realistic_defaults: bool,
     /// The story may be a cluster test, so a campaign rehearses it.
     pub(crate) has_cluster_tests: bool,
+    /// Each seed draws its conditions, such as the time scale and the load.
+    pub draws_conditions: bool,
+    /// The default faults are all that a durable server must survive, and a disk error leads to a restart.
+    pub has_all_faults: bool,
+    /// Tests are strict and write distinctive values, unless they say otherwise.
+    pub has_strict_defaults: bool,
+    /// Errors of ordinary load that begin with the faults and outlast them prevent a pass, instead of being a warning.
+    pub compares_load: bool,
+    /// Failed assertions and crashes count although a script restarts the server, and native clients are awaited.
+    pub counts_every_failure: bool,
 }
 
 impl Edition {
+    /// Returns the edition of a Rust story.
     pub(crate) fn numbered(number: u32) -> Result<Self, String> {
-        if !(1..=2).contains(&number) {
-            return Err(format!("there is no edition {number}; the editions are 1 and 2"));
+        if !(1..=3).contains(&number) {
+            return Err(format!("there is no edition {number}; the editions are 1, 2 and 3"));
         }
         Ok(Self {
             fails_on_errors: number >= 2,
@@ -147,6 +158,26 @@ impl Edition {
             has_fault_strategies: number >= 2,
             has_realistic_defaults: number >= 2,
             has_cluster_tests: number >= 2,
+            draws_conditions: number >= 3,
+            has_all_faults: number >= 3,
+            has_strict_defaults: number >= 3,
+            compares_load: number >= 3,
+            counts_every_failure: number >= 3,
+        })
+    }
+
+    /// Returns the edition of a story file. What edition 2 has changed concerns only Rust stories.
+    ///
+    /// # Errors
+    /// If there is no such edition.
+    pub fn of_story_file(number: u32) -> Result<Self, String> {
+        Ok(Self {
+            fails_on_errors: false,
+            awaits_programs: false,
+            has_fault_strategies: false,
+            has_realistic_defaults: false,
+            has_cluster_tests: false,
+            ..Self::numbered(number)?
         })
     }
 }

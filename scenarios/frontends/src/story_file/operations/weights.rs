@@ -43,8 +43,9 @@ impl Weights {
             "[workload] needs a [[client]] with `adapter`",
         )?;
         let workload = check.filter(|_| has_adapter).and_then(|check| workload_of(check).ok());
+        let values = file.edition.has_strict_defaults.then_some(Values::Distinctive);
         let Some(table) = file.workload.as_ref().map(|table| table.get_ref()) else {
-            return Ok(Weights::default());
+            return Ok(Weights { values, ..Weights::default() });
         };
         let supports =
             table.supports.as_ref().map_or(Ok(Vec::new()), |given| supported(given, file, check))?;
@@ -70,7 +71,7 @@ impl Weights {
             generated: reads + writes,
             own: own.collect(),
             is_steady: table.steady,
-            values: table.values,
+            values: table.values.or(values),
             supports: table.supports.is_some().then_some(supports),
         })
     }

@@ -122,6 +122,7 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
     let limit = 2 * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
     let story = Story::new("file", claim, run)
         .named(&setup.name)
+        .with_edition(setup.edition)
         .with_profile(StoryKind::StoryFile)
         .needs_role_counts(most_nodes > 1 && setup.clients.iter().any(|client| client.adapter.is_some()))
         .limit(limit)

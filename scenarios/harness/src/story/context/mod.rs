@@ -24,7 +24,7 @@ pub(crate) use self::evidence::RunEvidence;
 pub(crate) use self::faults::FaultControl;
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
 use crate::outcome::RunPass;
-use crate::support::versions::FormatSwitches;
+use crate::support::versions::{Edition, FormatSwitches};
 
 /// The inputs of a run, the settings that it has drawn, and the owners of its other state.
 pub struct RunContext {
@@ -49,6 +49,11 @@ impl RunContext {
     /// Returns the behaviour of this run, which differs if it replays an older finding.
     pub fn switches(&self) -> FormatSwitches {
         self.setup.options.switches()
+    }
+
+    /// Returns the load, faults and checks that the test has chosen.
+    pub fn edition(&self) -> Edition {
+        self.setup.story.edition
     }
 
     /// Returns whether this run is a rehearsal, which has no storm.
