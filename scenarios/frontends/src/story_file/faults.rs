@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 use stormglass_harness::Weather;
 use stormglass_harness::internal::cluster::MemberChange;
-use stormglass_harness::weather::{DEFAULT_KINDS, DEFAULT_STORM, Kind, Strike, Target};
+use stormglass_harness::weather::{DEFAULT_KINDS, DEFAULT_STORM, DURABLE_KINDS, Kind, Strike, Target};
 use stormglass_sim::World;
 use toml::Spanned;
 
@@ -27,6 +27,10 @@ pub(super) struct Storm {
     /// The positions of the nodes that get faults.
     pub(super) nodes: Vec<usize>,
     pub(super) sequence: Vec<Fault>,
+    /// Whether the story leaves the duration to the seeds.
+    may_stretch: bool,
+    /// Whether the story lets seeds inject faults while the cluster forms.
+    pub(super) may_begin_early: bool,
 }
 
 /// A fault of a sequence.
@@ -81,15 +85,18 @@ impl Storm {
             after: faults.after.map_or(Duration::ZERO, |time| time.0),
             lasts: value(&faults.storm).map_or(DEFAULT_STORM, |time| time.0),
             recovery: faults.recovery.map_or(RECOVERY, |time| time.0),
-            kinds: DEFAULT_KINDS.into(),
+            kinds: participants.default_kinds(file),
             max_down: value(&faults.max_down).unwrap_or(1),
             max_actions: value(&faults.max_actions).unwrap_or(1),
             minority_stays_down: participants.final_outage(file, faults)?,
             spared_files: spared_files(faults)?,
             nodes: positions,
             sequence: Vec::new(),
+            may_stretch: faults.storm.is_none(),
+            may_begin_early: file.edition.draws_conditions
+                && faults.after.is_none()
+                && faults.sequence.is_none(),
         };
-        storm.kinds.extend(participants.supports(Kind::Membership).map(|()| Kind::Membership));
         if let Some(kinds) = &faults.kinds {
             storm.kinds.clone_from(kinds.get_ref());
             storm
@@ -132,7 +139,8 @@ impl Storm {
     pub(super) fn weather(&self, from: Duration) -> Weather {
         let lasts = self.lasts - from;
         let weather = self.kinds.iter().copied().fold(Weather::lasting(lasts, lasts), Weather::with);
-        let weather = self.spared_files.into_iter().fold(weather, Weather::spared_files);
+        let weather =
+            self.spared_files.into_iter().fold(weather, Weather::spared_files).may_stretch(self.may_stretch);
         self.minority_stays_down
             .into_iter()
             .fold(weather, Weather::minority_stays_down)
@@ -187,6 +195,10 @@ fn spared_files(faults: &Faults) -> Result<Option<&'static [&'static str]>, Stor
     Ok(Some(Vec::from_iter(patterns.get_ref().iter().map(|pattern| &*pattern.clone().leak())).leak()))
 }
 
+fn checks_progress(file: &File) -> bool {
+    file.check.as_ref().is_some_and(|table| table.get_ref().contains_key("progress"))
+}
+
 fn is_called(member: &Member, name: &str) -> bool {
     member.host.name == name || member.host.group == name
 }
@@ -200,9 +212,20 @@ struct FaultCandidates<'a> {
 }
 
 impl FaultCandidates<'_> {
+    /// Returns the default kinds of the story's edition, and those that its nodes have declared.
+    fn default_kinds(&self, file: &File) -> Vec<Kind> {
+        use Kind::{Commands, Failovers, Links, Membership, Upgrades};
+        let mut kinds = [&DEFAULT_KINDS[..], &[Membership]].concat();
+        if file.edition.has_all_faults {
+            kinds = [&DURABLE_KINDS[..], &[Commands, Membership, Failovers, Upgrades]].concat();
+            kinds.retain(|kind| *kind != Links || !checks_progress(file));
+        }
+        kinds.retain(|kind| self.supports(*kind).is_ok());
+        kinds
+    }
+
     fn final_outage(&self, file: &File, faults: &Faults) -> Result<Option<Duration>, StoryFileError> {
-        let has_progress = file.check.as_ref().is_some_and(|table| table.get_ref().contains_key("progress"));
-        let is_possible = has_progress && self.servers.len() >= 3 && faults.sequence.is_none();
+        let is_possible = checks_progress(file) && self.servers.len() >= 3 && faults.sequence.is_none();
         forbid(
             faults.minority_stays_down.as_ref().filter(|_| !is_possible),
             "`minority-stays-down` needs `progress` in [check], at least three nodes with faults, and no `sequence`",

@@ -84,8 +84,11 @@ pub(super) struct File {
     /// The programs that use and check the servers.
     #[serde(default)]
     pub(super) client: Vec<Group>,
-    /// The faults to inject. Without this table there are none.
+    /// The faults to inject. Before edition 3, there are none without this table.
     pub(super) faults: Option<Faults>,
+    /// The conditions that every seed gets instead of drawing them, such as `cancellation = "off"`.
+    #[serde(default)]
+    pub(super) conditions: BTreeMap<String, Spanned<toml::Value>>,
     /// Rules that the log lines of all nodes must obey.
     #[serde(default)]
     pub(super) invariant: Vec<InvariantTable>,
@@ -229,7 +232,7 @@ pub(super) enum Phase {
     Final,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", expecting = "a table, written [faults]")]
 pub(super) struct Faults {
     /// The kinds of faults from which each seed chooses.
@@ -419,7 +422,10 @@ pub(super) fn parse_for(name: &str, bytes: &[u8], reading: Reading<'_>) -> Resul
         .map_err(|mistake| mistake.message(name, bytes))?;
     let file = File::deserialize(toml::Deserializer::from(document)).map_err(located)?;
     match file.format {
-        None | Some(FORMAT) => Ok(File { drawn, ..file }),
+        None | Some(FORMAT) => {
+            let has_default_faults = file.edition.has_all_faults;
+            Ok(File { drawn, faults: file.faults.or(has_default_faults.then(Faults::default)), ..file })
+        }
         Some(format) => Err(format!("{name}: format {format}, this version reads format {FORMAT}")),
     }
 }

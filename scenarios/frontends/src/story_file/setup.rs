@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_check::{CheckSpec, CheckTable, Spelling};
 use stormglass_harness::cluster::PartialOutages;
 use stormglass_harness::internal::cluster::{AdviceSyntax, CompiledInvariant, DEADLINE, Strictness};
-use stormglass_harness::internal::{Edition, date, duration, recording};
+use stormglass_harness::internal::{Edition, SeedCondition, date, duration, recording};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
 use stormglass_sim::inputs;
@@ -48,6 +48,8 @@ pub(super) struct Setup {
     pub(super) may_stop_faults: bool,
     pub(super) templates: Templates,
     pub(super) storm: Option<Storm>,
+    /// The conditions that every seed gets.
+    pub(super) conditions: Vec<SeedCondition>,
     pub(super) deadline: Duration,
     pub(super) timeout: Duration,
     pub(super) seeds_per_start: Option<u64>,
@@ -140,6 +142,7 @@ impl Setup {
             name: name.to_owned(),
             text: text.to_vec(),
             edition: file.edition,
+            conditions: conditions(file)?,
             invariants: file.invariant.iter().map(invariants::parse).collect::<Result<_, _>>()?,
             weights: Weights::new(file, check.as_ref())?,
             check,
@@ -174,6 +177,16 @@ fn parsed(
     parse: fn(&str) -> Result<Duration, String>,
 ) -> Result<Duration, StoryFileError> {
     parse(&text_of(given.get_ref())).map_err(|why| StoryFileError::at(given, why))
+}
+
+fn conditions(file: &File) -> Result<Vec<SeedCondition>, StoryFileError> {
+    if !file.edition.draws_conditions {
+        forbid(file.conditions.values().next(), "[conditions] needs `edition = 3`")?;
+    }
+    let condition = |(name, given): (&String, &Spanned<toml::Value>)| {
+        SeedCondition::named(name, &text_of(given.get_ref())).map_err(|why| StoryFileError::at(given, why))
+    };
+    file.conditions.iter().map(condition).collect()
 }
 
 pub(super) const PROGRESS: &str = "progress";

@@ -2,12 +2,15 @@
 //! A Rust test chooses this with `Cluster::embedded`.
 
 use std::fmt::Debug;
+use std::future::pending;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use futures::future::{Either, select};
 use stormglass_sim::time::timeout;
 use stormglass_sim::{NodeId, World};
 use tokio::runtime::Handle;
@@ -193,7 +196,8 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         // A session ends with its process.
         let connect = async move |server| opener.connect(server);
         let call = async move |link: &mut LibraryLink<H>, op| {
-            access.call(link, call.clone(), CountedOp { op, operations: link.inbox.operations.clone() }).await
+            let op = CountedOp { op, operations: link.inbox.operations.clone() };
+            access.call(link, call.clone(), op, access.stage.context().faults.abandons_calls()).await
         };
         let pending_call = Rc::new(move || observer.pending_call());
         let has_peers = self.stage.world().all_nodes().count() > 1;
@@ -252,6 +256,22 @@ impl<H> LibraryLink<H> {
     }
 }
 
+/// Tells a call in the process of a library that its caller has gone.
+struct CancelOnDrop<'a, H> {
+    world: World,
+    link: &'a LibraryLink<H>,
+    cancel: Option<oneshot::Sender<()>>,
+}
+
+impl<H> Drop for CancelOnDrop<'_, H> {
+    fn drop(&mut self) {
+        // The thread of a process that has crashed must not be woken.
+        if !self.link.is_alive(self.world) {
+            std::mem::forget(self.cancel.take());
+        }
+    }
+}
+
 impl<H: Send + Sync + 'static> Embedded<H> {
     /// Wraps `function` so that it takes the number of a server, and runs in that server's process with its handle.
     fn remote<A: Send + 'static, T: Send + 'static>(
@@ -259,7 +279,9 @@ impl<H: Send + Sync + 'static> Embedded<H> {
         function: impl AsyncFn(&H, A) -> Result<T, OpError> + Send + Sync + 'static,
     ) -> impl AsyncFn(u64, A) -> Result<T, OpError> + 'static {
         let function = Arc::new(function);
-        async move |server, argument| self.call(&self.connect(server)?, function.clone(), argument).await
+        async move |server, argument| {
+            self.call(&self.connect(server)?, function.clone(), argument, false).await
+        }
     }
 
     fn pending_call(&self) -> Option<NodeId> {
@@ -275,16 +297,25 @@ impl<H: Send + Sync + 'static> Embedded<H> {
             .ok_or("it is down, or `open` has not returned")?)
     }
 
+    /// Runs `function` in the process. With `is_cancellable`, its future is dropped when this one is.
     async fn call<A: Send + 'static, T: Send + 'static>(
         &self,
         link: &LibraryLink<H>,
         function: Arc<impl AsyncFn(&H, A) -> Result<T, OpError> + Send + Sync + 'static>,
         argument: A,
+        is_cancellable: bool,
     ) -> Result<T, OpError> {
         let (world, node) = (self.stage.world(), link.node);
         let (called_at, (sender, mut reply)) = (world.now(), oneshot::channel());
-        let job: LibraryCall<H> =
-            Box::new(move |handle| _ = sender.send(Handle::current().block_on(function(handle, argument))));
+        let (cancel, cancelled) = oneshot::channel::<()>();
+        let _cancels = is_cancellable.then(|| CancelOnDrop { world, link, cancel: Some(cancel) });
+        let job: LibraryCall<H> = Box::new(move |handle| {
+            let cancelled = if is_cancellable { Either::Left(cancelled) } else { Either::Right(pending()) };
+            let call = pin!(function(handle, argument));
+            if let Either::Left((result, _)) = Handle::current().block_on(select(call, cancelled)) {
+                _ = sender.send(result);
+            }
+        });
         if !link.is_alive(world) || link.inbox.jobs.send(job).is_err() {
             return Err(OpError::Refused);
         }

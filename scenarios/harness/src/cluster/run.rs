@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
-use futures::future::{LocalBoxFuture, join_all};
+use futures::future::{LocalBoxFuture, join, join_all};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, activity, task};
 
@@ -33,6 +33,9 @@ const MIN_CLIENTS: u64 = 3;
 /// cheap without a network, and a storage engine needs many to flush and compact.
 const ENGINE_OPERATIONS: u64 = 1200;
 
+/// How long servers are assumed to form their cluster by themselves.
+const FORMING: Duration = Duration::from_secs(1);
+
 /// The interval at which servers that have ended after a disk error are started again.
 const SUPERVISOR_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -51,9 +54,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
             .await;
     // Clients that exist already are the story's own, as opposed to those started below.
     cluster.stage.context().clients.mark_administrators();
-    for step in &cluster.setup {
-        test.set_up(step).await;
-    }
+    test.form_cluster(&cluster.setup).await;
     let shared = Rc::new(ClientSetup {
         stage: test.stage.clone(),
         meter: test.meter.clone(),
@@ -183,7 +184,7 @@ impl ClusterTest {
         let Cluster { stage, groups, pace, leader_line, .. } = cluster;
         if !stage.context().setup.story.edition.has_cluster_tests {
             return Err(
-                "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
+                "a cluster test needs `edition = 2` or later, without which panics and errors of servers pass".into(),
             );
         }
         let reachable_servers = groups.first().map(|group| group.nodes.clone()).unwrap_or_default();
@@ -194,7 +195,7 @@ impl ClusterTest {
         if pace.pause.is_zero() {
             return Err("the `pause` of clients must not be zero, or virtual time might never pass".into());
         }
-        let weather = cluster.declare_actions(&reachable_servers)?;
+        let weather = cluster.declare_actions(&reachable_servers)?.in_edition(stage.context().edition());
         let monitor = |invariant: &super::Invariant| match invariant.clone().compile() {
             Ok(invariant) => Ok(InvariantMonitor::new(stage, invariant)),
             Err(error) => Err(printable(&format!("{error}\nin {invariant:?}"))),
@@ -232,6 +233,22 @@ impl ClusterTest {
             pending_call: cluster.pending_call.clone(),
             may_block: true,
         })
+    }
+
+    /// Runs the steps of the setup. In some seeds, faults strike meanwhile.
+    async fn form_cluster(&self, steps: &[OnServer<()>]) {
+        let setup = async {
+            for step in steps {
+                self.set_up(step).await;
+            }
+        };
+        let faults = &self.stage.context().faults;
+        if !faults.draws_early_faults(self.weather) {
+            return setup.await;
+        }
+        let servers = self.server_nodes();
+        self.stage.context().clients.assign_roles(&servers, &[]);
+        faults.strike_during(join(setup, sleep(FORMING)), self.weather, &servers).await;
     }
 
     /// Tries a step of the setup on one server after the other, until it succeeds.
@@ -312,6 +329,10 @@ impl ClusterTest {
 impl ClusterFrontEnd for ClusterTest {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async { self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await })
+    }
+
+    fn weather(&self) -> Option<Weather> {
+        Some(self.weather)
     }
 
     fn targets_of(&self, kind: Kind) -> Vec<NodeId> {

@@ -311,6 +311,11 @@ pub(super) fn terminate(world: World, node: NodeId) {
     world.terminate(node);
 }
 
+/// Stops a node in a way that counts as no fault.
+pub(super) fn kill(world: World, node: NodeId) {
+    world.stop(node);
+}
+
 pub(super) fn stop(world: World, node: NodeId, kind: Kind) {
     if let Kind::PowerLosses | Kind::Wipes = kind { world.power_off(node) } else { world.crash(node) }
 }

@@ -12,6 +12,7 @@
 pub(crate) mod actions;
 mod active;
 pub(crate) mod administrator;
+pub(crate) mod idle;
 pub(crate) mod inject;
 pub(crate) mod log;
 mod losses;

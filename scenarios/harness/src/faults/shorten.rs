@@ -41,6 +41,13 @@ impl Script {
         }
     }
 
+    /// Removes the loss of a lossy network, for a run that no longer has that condition.
+    pub(crate) fn remove_lasting_loss(&mut self) {
+        if self.rates.link == Some(crate::weather::lossy_link()) {
+            self.edit(|script| script.rates.link = None);
+        }
+    }
+
     /// Changes the length or the rates, and keeps the description true.
     fn edit(&mut self, change: impl FnOnce(&mut Script)) {
         let outdated = self.lines_without_periodic_faults();

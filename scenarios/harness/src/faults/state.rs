@@ -12,6 +12,7 @@ use stormglass_sim::NodeId;
 
 use super::actions::Actions;
 use super::active::{ActiveEffects, AppliedEffects};
+use super::idle::IdlePeriods;
 use super::log::FaultLog;
 use super::losses::DataLosses;
 use super::plan::ending::FinalRestart;
@@ -27,6 +28,9 @@ pub(crate) struct StormState {
     pub(crate) topology: Topology,
     pub(crate) progress: WorkloadProgress,
     pub(crate) active: Rc<ActiveEffects>,
+    pub(crate) idle: Rc<IdlePeriods>,
+    /// Whether a server is restarted after a disk error.
+    pub(super) has_operator: bool,
     pub(crate) record: FaultLog,
     pub(crate) losses: DataLosses,
     /// The servers that were killed because they did not stop in time after SIGTERM, until their exit is recorded.
@@ -44,6 +48,10 @@ pub(crate) struct StormState {
 }
 
 impl StormState {
+    pub(crate) fn new(has_operator: bool) -> Self {
+        Self { has_operator, ..Self::default() }
+    }
+
     pub(crate) fn is_stopped(&self, server: NodeId) -> bool {
         self.stopped.contains_key(&server)
     }

@@ -46,6 +46,7 @@ pub use crate::support::{
     duration, os, print_json, print_line, print_note, printable, shell_word, span, wrapped,
 };
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
+pub use crate::weather::conditions::{Condition as SeedCondition, Dimension};
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {

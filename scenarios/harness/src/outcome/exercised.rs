@@ -6,13 +6,19 @@ use serde::{Deserialize, Serialize};
 
 use super::is_default;
 
+/// Counts by the name of a setting or dimension, and then by its value.
+type CountsByValue = BTreeMap<String, BTreeMap<String, ValueCounts>>;
+
 /// The number of runs that used each feature of a story. An unused feature has an entry with a count of zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct UsageCounts {
     /// The runs with each value of each setting.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) settings: BTreeMap<String, BTreeMap<String, ValueCounts>>,
+    pub(crate) settings: CountsByValue,
+    /// The runs with each value of each dimension of the conditions.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) conditions: CountsByValue,
     /// The runs in which each enabled kind of fault struck.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) faults: BTreeMap<String, u64>,
@@ -31,26 +37,35 @@ pub(crate) struct ValueCounts {
 }
 
 impl UsageCounts {
-    /// Marks the values of all settings as having failed. Call it on the counts of a single run that has failed.
+    /// Marks the values of all settings and conditions as having failed. Call it on the counts of a single run that has failed.
     pub(crate) fn fail(&mut self) {
-        self.settings.values_mut().flat_map(BTreeMap::values_mut).for_each(|it| it.failed = it.runs);
+        for counts in
+            self.settings.values_mut().chain(self.conditions.values_mut()).flat_map(BTreeMap::values_mut)
+        {
+            counts.failed = counts.runs;
+        }
     }
 
     pub(crate) fn add(&mut self, other: &Self) {
-        for (name, values) in &other.settings {
-            let all = self.settings.entry(name.clone()).or_default();
-            for (value, ValueCounts { runs, failed }) in values {
-                let own = all.entry(value.clone()).or_default();
-                own.runs += runs;
-                own.failed += failed;
-            }
-        }
+        add_values(&mut self.settings, &other.settings);
+        add_values(&mut self.conditions, &other.conditions);
         for (sums, counts) in [
             (&mut self.faults, &other.faults),
             (&mut self.actions, &other.actions),
             (&mut self.operations, &other.operations),
         ] {
             counts.iter().for_each(|(name, count)| *sums.entry(name.clone()).or_default() += count);
+        }
+    }
+}
+
+fn add_values(sums: &mut CountsByValue, other: &CountsByValue) {
+    for (name, values) in other {
+        let all = sums.entry(name.clone()).or_default();
+        for (value, ValueCounts { runs, failed }) in values {
+            let own = all.entry(value.clone()).or_default();
+            own.runs += runs;
+            own.failed += failed;
         }
     }
 }

@@ -73,6 +73,8 @@ pub struct RunResult {
     pub converged_ns: Option<u64>,
     /// The values of the settings that the run has drawn.
     pub settings: BTreeMap<String, String>,
+    /// The value of each dimension of the conditions that the seed has drawn.
+    pub conditions: BTreeMap<String, String>,
     /// The finding to replay, if story, seed, bug and schedule do not determine the run.
     pub file: Option<String>,
     /// What worked in this run if it is a rehearsal, and otherwise what must be compared with the rehearsal.
@@ -122,6 +124,7 @@ impl RunResult {
             weather: Vec::new(),
             converged_ns: None,
             settings: BTreeMap::new(),
+            conditions: BTreeMap::new(),
             file: None,
             examination: Default::default(),
         }

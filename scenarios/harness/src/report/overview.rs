@@ -227,7 +227,8 @@ impl<'a> FailureOverview<'a> {
         let settings = Vec::from_iter(run.settings.iter().map(|(name, value)| format!("{name} = {value}")));
         let settings =
             (!settings.is_empty()).then(|| format!("settings of this run: {}", settings.join(", ")));
-        self.facts.iter().cloned().chain(settings).chain(self.finding_line()).collect()
+        let drawn = settings.into_iter().chain(super::text::conditions(run));
+        self.facts.iter().cloned().chain(drawn).chain(self.finding_line()).collect()
     }
 }
 

@@ -202,7 +202,7 @@ pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
     if tally.slowest_convergence_ns > 0 && tally.undecided == 0 && !tally.tested.faults.is_empty() {
         lines.push(format!("slowest recovery after the faults: {}", time(tally.slowest_convergence_ns)));
     }
-    for (name, values) in &tally.tested.exercised.settings {
+    for (name, values) in tally.tested.exercised.settings.iter().chain(&tally.tested.exercised.conditions) {
         let counts = Vec::from_iter(
             values.iter().map(|(value, it)| format!("{value} ({} of {})", it.failed, it.runs)),
         );

@@ -8,6 +8,7 @@ use crate::outcome::result::run_name;
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Verdict, ViolationKind as Kind};
 use crate::support::value_text::{cut, without_runs};
 use crate::support::{WIDTH, printable, span, wrapped};
+use crate::weather::conditions::Condition;
 
 /// The maximum number of failed tests that are listed before the witness.
 const MAX_TESTS: usize = 5;
@@ -41,7 +42,12 @@ pub(crate) fn verdict(outcome: &RunResult, is_verbose: bool) -> String {
     let result = if fits { format!(" {result}") } else { format!("\n{}", wrapped(&result, 2)) };
     let reason = outcome.inconclusive.iter().filter(|_| outcome.violation().is_none());
     let lines = evidence(outcome).into_iter().chain(reason.map(|reason| format!("inconclusive: {reason}")));
-    format!("{}:{}{}", name.bold(), result.style(style), indented(lines.chain(settings(outcome, is_verbose))))
+    format!(
+        "{}:{}{}",
+        name.bold(),
+        result.style(style),
+        indented(lines.chain(settings(outcome, is_verbose)).chain(conditions(outcome)))
+    )
 }
 
 fn ending(verdict: &str, outcome: &RunResult) -> String {
@@ -51,7 +57,8 @@ fn ending(verdict: &str, outcome: &RunResult) -> String {
 
 /// Returns the lines of the witness that the headline does not have, each indented after a line break.
 pub fn details(outcome: &RunResult) -> String {
-    indented(evidence(outcome).into_iter().chain(outcome.violation().and(settings(outcome, false))))
+    let drawn = [settings(outcome, false), conditions(outcome)].map(|line| outcome.violation().and(line));
+    indented(evidence(outcome).into_iter().chain(drawn.into_iter().flatten()))
 }
 
 /// Puts each line after a line break, and wraps it unless it is the output of a program.
@@ -161,6 +168,11 @@ fn settings(outcome: &RunResult, is_verbose: bool) -> Option<String> {
             .map(|_| format!("settings: {count} drawn from the seed; `replay -v` lists them")),
         _ => Some(format!("settings: {}", Vec::from_iter(outcome.settings.iter().map(setting)).join(", "))),
     }
+}
+
+/// Returns the line with those conditions of a run that are not the plain ones.
+pub(super) fn conditions(outcome: &RunResult) -> Option<String> {
+    Condition::describe_all(&outcome.conditions).map(|text| format!("conditions: {text}"))
 }
 
 /// Returns the lines about the random faults of a run.

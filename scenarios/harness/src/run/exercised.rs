@@ -17,8 +17,12 @@ pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity)
             counts.entry(value.clone()).or_default().runs = (value == drawn.value()).into();
         }
     }
+    for drawn in context.conditions.all() {
+        let counts = run.conditions.entry(drawn.dimension().name().into()).or_default();
+        counts.entry(drawn.name().into()).or_default().runs = 1;
+    }
     for &kind in &context.faults.log().enabled {
-        run.faults.insert(name_of(kind), has_struck(kind, &context.faults.log().struck, activity).into());
+        run.faults.insert(kind.written(), has_struck(kind, &context.faults.log().struck, activity).into());
     }
     let actions = context.faults.actions();
     for name in actions.all.keys().chain(actions.counts.keys()) {
@@ -26,11 +30,6 @@ pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity)
     }
     run.operations.extend(evidence.operations.iter().map(|(name, ok)| (name.clone(), u64::from(*ok))));
     run
-}
-
-/// Returns a kind as story files write it.
-fn name_of(kind: Kind) -> String {
-    serde_json::json!(kind).as_str().unwrap_or_default().to_owned()
 }
 
 /// Returns whether a kind of fault has had an effect. For most faults of links and disks, being `injected` is not

@@ -189,6 +189,7 @@ fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
         random: SeedAndSchedule::of(story, request).into(),
         shares_start: SeedAndSchedule::shared(story, request).is_some().into(),
         starts: story.starts,
+        time_limit: story.time_limit(),
         options: request.rules.clone(),
         story: story.rules.clone(),
         has_front_end: story.profile() != StoryKind::Linked,
@@ -312,7 +313,14 @@ fn result_of<T>(
     if verdict.is_failure() {
         tested.exercised.fail();
     }
-    for name in request.rules.settings.pinned.keys().filter(|name| !context.settings().contains_key(*name)) {
+    let drawn = context.conditions.all();
+    let conditions =
+        drawn.iter().map(|value| (value.dimension().name().into(), value.name().into())).collect();
+    let is_drawn = |name: &String| {
+        context.settings().contains_key(name)
+            || drawn.iter().any(|value| value.dimension().setting() == *name)
+    };
+    for name in request.rules.settings.pinned.keys().filter(|name| !is_drawn(name)) {
         tested.notes.insert(format!("--setting had no effect, since the story drew no setting `{name}`"), 1);
     }
     let mut injected = context.faults.take_log();
@@ -363,6 +371,7 @@ fn result_of<T>(
             .iter()
             .map(|(name, drawn)| (name.clone(), drawn.value().to_owned()))
             .collect_by_insert(),
+        conditions,
         file: None,
         examination: record.examination,
     }

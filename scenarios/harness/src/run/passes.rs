@@ -12,8 +12,11 @@
 use std::collections::BTreeMap;
 
 use super::RunRequest;
-use crate::outcome::{Baseline, Examination, FailureSignature, RoleCounts, RunPass, RunResult};
+use crate::outcome::{
+    Baseline, Examination, Failure, FailureSignature, RoleCounts, RunPass, RunResult, StoryKind, Verdict,
+};
 use crate::story::Story;
+use crate::weather::conditions::{Condition, Dimension};
 
 /// The seed of the rehearsal that all seeds with the same settings share.
 pub(crate) const REHEARSAL_SEED: u64 = 1;
@@ -27,6 +30,7 @@ type PerformRun<'a> = &'a mut dyn FnMut(&RunRequest) -> RunResult;
 
 #[derive(Clone)]
 struct RehearsalResult {
+    holds: bool,
     baseline: Option<Baseline>,
     role_counts: RoleCounts,
 }
@@ -55,8 +59,39 @@ impl RehearsalCache {
         }
     }
 
-    /// Runs a request, with the rehearsals and the second pass that it needs.
+    /// Runs a request. If faults have struck during the setup of a story file, and the setup may be to blame for the
+    /// result, the seed runs again without them.
     pub(crate) fn run(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RunResult {
+        let with_start = |mut request: RunRequest, start: Condition| {
+            request.rules.settings.kept.insert(Dimension::Start.setting(), start.name().into());
+            request
+        };
+        let run = self.run_passes(request, perform);
+        let has_early_faults = run
+            .conditions
+            .get(Dimension::Start.name())
+            .is_some_and(|name| name == Condition::FormingCluster.name());
+        let is_of_server = |failure: &Failure| {
+            use FailureSignature::{Assertion, Exit, Sanitizer, Signal};
+            matches!(failure.identity, Exit { .. } | Signal { .. } | Sanitizer { .. } | Assertion { .. })
+        };
+        if !has_early_faults || run.profile != StoryKind::StoryFile || run.verdict == Verdict::Holds {
+            return run;
+        }
+        let repeated = rehearsal(request, &run.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
+        if run.failures.iter().any(is_of_server)
+            || run.verdict.is_failure()
+                && self.rehearse(&with_start(repeated, Condition::FormingCluster), perform).holds
+        {
+            return run;
+        }
+        let mut again = self.run_passes(&with_start(request.clone(), Condition::FormedCluster), perform);
+        again.costs.add(&run.costs);
+        again
+    }
+
+    /// Runs a request, with the rehearsals and the second pass that it needs.
+    fn run_passes(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RunResult {
         // `Only` is the default. A request that names another pass runs just that one.
         if request.pass != RunPass::Only {
             let run = perform(request);
@@ -122,8 +157,11 @@ impl RehearsalCache {
         let has_failed =
             run.failures.iter().any(|failure| failure.verdict.is_failure() && !run.rules.knows(failure));
         let baseline = run.examination.baseline.clone().map(|baseline| Baseline { has_failed, ..baseline });
-        let result =
-            RehearsalResult { baseline, role_counts: RoleCounts::of(&run.examination, &run.failures) };
+        let result = RehearsalResult {
+            holds: run.verdict == Verdict::Holds,
+            baseline,
+            role_counts: RoleCounts::of(&run.examination, &run.failures),
+        };
         self.0.insert(key(request), result.clone());
         result
     }

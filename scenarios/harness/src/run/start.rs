@@ -11,8 +11,11 @@ use stormglass_sim::process::branch::reseed;
 use stormglass_sim::{Schedule, Seed, World, guard};
 
 use super::RunRequest;
+use crate::outcome::RunPass;
 use crate::story::Story;
-use crate::story::context::{RunContext, SeedAndSchedule};
+use crate::story::context::{RunContext, SeedAndSchedule, planned_condition};
+use crate::support::RandomStream;
+use crate::weather::conditions::{Condition, Dimension};
 
 impl SeedAndSchedule {
     pub(super) fn of(story: &Story, request: &RunRequest) -> Self {
@@ -28,6 +31,7 @@ impl SeedAndSchedule {
         }
         let schedule = match request.schedule {
             _ if !request.rules.switches().shares_starts => return None,
+            _ if story.allows_early_faults && may_have_early_faults(request) => return None,
             // This is the exhaustive search, which must control the order of events from time 0.
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
@@ -35,6 +39,19 @@ impl SeedAndSchedule {
         };
         Some(Self { seed: starts.start_of(request.seed), schedule })
     }
+}
+
+/// Returns whether a run is to draw the condition that faults begin while its cluster forms.
+fn may_have_early_faults(request: &RunRequest) -> bool {
+    let RunRequest { seed, rules, overrides, pass, .. } = request;
+    // A rehearsal has no faults, but repeats the setup if its options keep that condition.
+    if matches!(pass, RunPass::Rehearsal { .. }) {
+        return rules.settings.kept.contains_key(&Dimension::Start.setting());
+    }
+    // A run that is similar to a finding has another seed, and gets the condition from an override.
+    let stream = RandomStream::Setting(&Dimension::Start.setting()).to_string();
+    overrides.points.get(&stream).is_some_and(|points| points.values().any(|index| *index > 0))
+        || planned_condition(Dimension::Start, *seed, &rules.settings) == Condition::FormingCluster
 }
 
 impl RunContext {

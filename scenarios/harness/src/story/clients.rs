@@ -1,23 +1,43 @@
 //! The methods of [`Stage`] with which a story starts clients and waits for them. `context/clients/mod.rs` keeps their
 //! state.
 
+use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_sim::{NodeId, time};
 
+use super::context::ConditionInputs;
 use super::stage::Stage;
 use crate::support::RandomStream;
+use crate::weather::DEFAULT_STORM;
+use crate::weather::conditions::{Condition, Dimension};
 
 /// The range from which each client draws its maximum pause between steps, in milliseconds. Short pauses make
 /// operations overlap, and long ones keep a client active until after the storm.
 const LONGEST_PAUSE: std::ops::Range<f64> = 10.0..2000.0;
 
+/// The longest time between two steps in lockstep.
+const MAX_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The factor by which a dense load shortens pauses. In lockstep, what is left of a pause varies the clients' order.
+const DENSE: u32 = 200;
+
 /// A client that [`Stage::clients`] has started.
-#[derive(Debug)]
 pub struct Client {
+    stage: Stage,
     name: String,
     steps: std::vec::IntoIter<Step>,
+    /// The number of its steps before shrinking.
+    step_count: u64,
+    /// When it was started, in the time without idle periods.
+    began: Duration,
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("name", &self.name).field("steps", &self.steps).finish_non_exhaustive()
+    }
 }
 
 /// One iteration of a [`Client`]'s loop, in which it usually performs one operation.
@@ -35,10 +55,38 @@ impl Client {
     }
 
     /// Pauses for a random time of at most two seconds, and returns the next step. `None` after the last one.
+    ///
+    /// In edition 3, the seed's conditions decide: all clients may begin each step together, hardly pause, or stay
+    /// idle for many seconds.
     pub async fn next_step(&mut self) -> Option<Step> {
-        let step = self.steps.next()?;
-        time::sleep(step.pause).await;
-        Some(step)
+        let (step, context) = (self.steps.next()?, self.stage.context());
+        if !context.conditions.are_drawn() {
+            time::sleep(step.pause).await;
+            return Some(step);
+        }
+        let idle = context.faults.idle_periods();
+        let now = || idle.busy_time(self.stage.world());
+        let due = match context.conditions.draw(Dimension::Load, ConditionInputs::default()) {
+            Condition::Lockstep => self.lockstep_time(&step) + step.pause / DENSE,
+            Condition::DenseLoad => now() + step.pause / DENSE,
+            _ => now() + step.pause,
+        };
+        loop {
+            let pause = due.saturating_sub(now());
+            context.clients.postpone_timeouts(pause);
+            time::sleep(pause).await;
+            idle.await_end().await;
+            if now() >= due {
+                return Some(step);
+            }
+        }
+    }
+
+    /// Returns when all clients begin this step. The steps are spread over the storm, and a late client catches up.
+    fn lockstep_time(&self, step: &Step) -> Duration {
+        let storm = self.stage.context().faults.storm_length().unwrap_or(DEFAULT_STORM);
+        let interval = storm.div_f64(self.step_count as f64).min(MAX_INTERVAL);
+        self.began + interval.mul_f64(step.number as f64 + 1.0)
     }
 }
 
@@ -122,6 +170,7 @@ impl Stage {
     /// ```
     #[track_caller]
     pub fn clients(&self, count: u64, steps: u64, work: impl AsyncFn(Client) + 'static) -> Vec<NodeId> {
+        self.context.faults.note_paced_clients();
         let work = Rc::new(work);
         let mut nodes = Vec::new();
         for _ in 0..count {
@@ -150,7 +199,8 @@ impl Stage {
             unique: format!("{name}.{number}"),
             pause: Duration::from_millis(pauses.below(longest)),
         };
-        let steps: Vec<Step> = self.each(&name, (0..steps).map(step)).collect();
-        Ok(Client { name, steps: steps.into_iter() })
+        let kept: Vec<Step> = self.each(&name, (0..steps).map(step)).collect();
+        let began = self.context.faults.idle_periods().busy_time(self.world());
+        Ok(Client { stage: self.clone(), name, steps: kept.into_iter(), step_count: steps, began })
     }
 }

@@ -46,7 +46,7 @@ pub struct Story {
     #[doc(hidden)]
     pub is_main: bool,
     min_seeds: u64,
-    limit: Duration,
+    limit: Option<Duration>,
     requires_fair_schedule: bool,
     /// The schedule that the story's test has fixed. Without one, each seed chooses its schedule.
     pub(crate) own_schedule: Option<Schedule>,
@@ -61,6 +61,8 @@ pub struct Story {
     pub(crate) starts: Option<SharedStarts>,
     /// Whether runs must first learn from a rehearsal how many servers answer clients.
     pub(crate) needs_role_counts: bool,
+    /// Whether a seed may inject faults into the start, and must then boot by itself.
+    pub(crate) allows_early_faults: bool,
     profile: StoryKind,
     pub(crate) rules: StoryRules,
     /// The Rust path of the story's function.
@@ -110,7 +112,7 @@ impl Story {
             sometimes: Vec::new(),
             known: Vec::new(),
             min_seeds: 200,
-            limit: Duration::from_secs(600),
+            limit: None,
             requires_fair_schedule: false,
             own_schedule: None,
             has_stalls: true,
@@ -119,6 +121,7 @@ impl Story {
             timeout: None,
             starts: None,
             needs_role_counts: false,
+            allows_early_faults: false,
             profile: StoryKind::Linked,
             rules: StoryRules::default(),
             function_path,
@@ -163,7 +166,7 @@ impl Story {
     /// Sets the virtual time after which a run that has not ended is a liveness violation. The default is 10
     /// minutes.
     pub fn limit(mut self, limit: Duration) -> Story {
-        self.limit = limit;
+        self.limit = Some(limit);
         self
     }
 
@@ -189,6 +192,12 @@ impl Story {
     #[doc(hidden)]
     pub fn needs_role_counts(self, needs_role_counts: bool) -> Story {
         Story { needs_role_counts, ..self }
+    }
+
+    /// Sets whether a seed may inject faults into the start that it would otherwise share.
+    #[doc(hidden)]
+    pub fn allows_early_faults(self, allows_early_faults: bool) -> Story {
+        Story { allows_early_faults, ..self }
     }
 
     pub(crate) fn with_threads(self, threads: ThreadPolicy) -> Story {
@@ -280,7 +289,9 @@ impl Story {
     }
 
     pub(crate) fn time_limit(&self) -> Duration {
-        self.limit
+        // The longest default storm of edition 3 lasts 1,000 s, and may take half of the limit.
+        let seconds = if self.rules.edition.draws_conditions { 2400 } else { 600 };
+        self.limit.unwrap_or(Duration::from_secs(seconds))
     }
 
     pub(crate) fn run(&self, stage: Stage) -> LocalBoxFuture<'static, ()> {
@@ -293,7 +304,7 @@ impl Story {
         if !self.rules.covers_native_nodes() {
             return function;
         }
-        let limit = self.limit;
+        let limit = self.time_limit();
         Box::pin(async move {
             function.await;
             stage.context.clients.finish(limit).await;

@@ -12,6 +12,7 @@ use super::context::RunContext;
 use super::history::History;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::RandomStream;
+use crate::weather::conditions::Condition;
 
 /// The handle that a story gets: the world of this run, the planted bug, and the steps, faults and checks of
 /// the story.
@@ -88,6 +89,17 @@ impl Stage {
         const { assert!(N > 0, "a setting needs a value") };
         let index = self.context.setting_index(name, &values.each_ref().map(|value| format!("{value:?}")));
         values.into_iter().nth(index).expect("the index is that of a value")
+    }
+
+    /// Gives every seed one value of a condition that seeds draw from edition 3 on. Call it before the clients and the
+    /// storm start. The manual lists the conditions in `docs/reference/faults.md`.
+    ///
+    /// `stage.condition("cancellation", "off");`
+    pub fn condition(&self, name: &str, value: &str) {
+        match Condition::named(name, value) {
+            Ok(condition) => self.context.conditions.fix(condition),
+            Err(why) => self.context.evidence.end_broken("the story's conditions exist", why),
+        }
     }
 
     /// Counts an event that the story declared with [`Story::sometimes`](crate::Story::sometimes).

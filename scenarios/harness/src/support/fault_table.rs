@@ -206,6 +206,16 @@ impl Kind {
         self.row().impact == Impact::Restart
     }
 
+    /// Returns whether this fault makes operations of a disk return errors.
+    pub(crate) fn fails_disk(self) -> bool {
+        matches!(self, Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors | Kind::FullDisks)
+    }
+
+    /// Returns the kind as story files write it.
+    pub(crate) fn written(self) -> String {
+        serde_json::json!(self).as_str().unwrap_or_default().to_owned()
+    }
+
     /// Returns whether this fault destroys synced data.
     pub(crate) fn destroys_data(self) -> bool {
         self.row().impact == Impact::DataLoss

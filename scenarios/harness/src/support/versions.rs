@@ -55,6 +55,8 @@ pub struct FormatSwitches {
     pub skips_removed_steps: bool,
     /// Only the clients of a single server have spikes of load.
     pub spikes_need_single_server: bool,
+    /// A client's long pause ends with the ordinary operations.
+    pub wakes_slow_clients: bool,
 }
 
 impl FormatSwitches {
@@ -80,6 +82,7 @@ impl FormatSwitches {
             uses_rehearsed_roles: format >= 9,
             skips_removed_steps: format >= 9,
             spikes_need_single_server: format >= 9,
+            wakes_slow_clients: format >= 9,
         }
     }
 }

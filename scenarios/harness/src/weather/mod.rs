@@ -5,6 +5,7 @@
 //!
 //! To inject a fixed sequence of faults instead, use a list of [`Strike`]s.
 
+pub(crate) mod conditions;
 mod describe;
 mod fault_plan;
 mod partition;
@@ -16,11 +17,12 @@ use std::time::Duration;
 
 pub use crate::support::Kind;
 use crate::support::Occurs;
+use crate::support::versions::Edition;
 pub use fault_plan::FaultPlan;
 pub(crate) use fault_plan::{ClockFaults, PeriodicFault, about, draw_duration};
 pub(crate) use partition::{NetworkCut, PartitionShape};
 pub use profile::Profile;
-pub(crate) use rates::{FaultRates, PointCrashes, disk_fault};
+pub(crate) use rates::{FaultRates, PointCrashes, disk_fault, lossy_link};
 pub use strike::{Setting, Strike, Target};
 
 #[doc(hidden)]
@@ -34,9 +36,32 @@ pub type Forecast = FaultPlan;
 #[doc(hidden)]
 pub const DEFAULT_STORM: Duration = Duration::from_secs(10);
 
-/// The faults of the default storm.
+/// The faults of the default storm before edition 3.
 #[doc(hidden)]
 pub const DEFAULT_KINDS: [Kind; 4] = [Kind::Links, Kind::Partitions, Kind::Crashes, Kind::PowerLosses];
+
+/// The faults of the default storm from edition 3 on: all that a correct, durable server must survive. Wrong clocks and
+/// paused clients are missing, because a protocol with leases may rely on their absence.
+#[doc(hidden)]
+pub const DURABLE_KINDS: [Kind; 14] = {
+    use Kind::*;
+    [
+        Links,
+        Partitions,
+        Resets,
+        SlowNodes,
+        Pauses,
+        Crashes,
+        CrashPoints,
+        PowerLosses,
+        Restarts,
+        FullDisks,
+        WriteErrors,
+        SyncErrors,
+        ReadErrors,
+        Stalls,
+    ]
+};
 
 const SPARED_FILES: &[&str] = &["*.pid", "*.lock"];
 
@@ -47,6 +72,10 @@ pub struct Weather {
     pub(crate) lasts: (Duration, Duration),
     /// One bit for each [`Kind`].
     kinds: u32,
+    /// The kinds that the test has removed, if it began with the default ones, which depend on the edition.
+    removed_defaults: Option<u32>,
+    /// Whether the test has not chosen the duration, so that a seed may stretch it.
+    pub(crate) may_stretch: bool,
     /// Whether clock faults may stop a clock.
     pub(crate) freezes: bool,
     pub(crate) every_kind: bool,
@@ -59,10 +88,13 @@ pub struct Weather {
 }
 
 impl Default for Weather {
-    /// Returns the default faults of cluster tests and story files: ten seconds of message faults, partitions, crashes
-    /// and power losses, with at most one server down.
+    /// Returns the default faults, with at most one server down. In edition 3 they are all that a durable server must
+    /// survive, and some seeds stretch their ten seconds. Earlier editions have only message faults, partitions,
+    /// crashes and power losses.
     fn default() -> Weather {
-        DEFAULT_KINDS.into_iter().fold(Weather::lasting(DEFAULT_STORM, DEFAULT_STORM), Weather::with)
+        let weather =
+            DEFAULT_KINDS.into_iter().fold(Weather::lasting(DEFAULT_STORM, DEFAULT_STORM), Weather::with);
+        Weather { removed_defaults: Some(0), may_stretch: true, ..weather }
     }
 }
 
@@ -72,6 +104,8 @@ impl Weather {
         Weather {
             lasts: (min, max),
             kinds: 0,
+            removed_defaults: None,
+            may_stretch: false,
             freezes: false,
             every_kind: false,
             max_down: 1,
@@ -80,6 +114,29 @@ impl Weather {
             leader_line: None,
             spared_files: SPARED_FILES,
         }
+    }
+
+    /// Adds the default kinds of an edition, if this weather began as the default one.
+    pub(crate) fn in_edition(self, edition: Edition) -> Weather {
+        let Some(removed) = self.removed_defaults.filter(|_| edition.has_all_faults) else { return self };
+        let is_removed = |kind: Kind| removed & 1 << kind as u32 != 0;
+        // A server that must not crash must not be restarted for another reason either.
+        let restarts = |kind: Kind| matches!(kind, Kind::CrashPoints | Kind::Restarts) || kind.fails_disk();
+        let is_wanted = |kind: &Kind| !(is_removed(*kind) || is_removed(Kind::Crashes) && restarts(*kind));
+        DURABLE_KINDS.into_iter().filter(is_wanted).fold(self, Weather::with)
+    }
+
+    /// Returns the default kinds of edition 3 that this weather lacks, if it is a list of the test's.
+    #[doc(hidden)]
+    pub fn left_out(&self) -> Vec<Kind> {
+        let is_list = self.removed_defaults.is_none();
+        DURABLE_KINDS.into_iter().filter(|kind| is_list && !self.has(*kind)).collect()
+    }
+
+    /// Sets whether a seed may stretch the storm.
+    #[doc(hidden)]
+    pub fn may_stretch(self, may_stretch: bool) -> Weather {
+        Weather { may_stretch, ..self }
     }
 
     /// Sets whether the clients may finish long before the storm ends. If so, faults begin early.
@@ -127,6 +184,7 @@ impl Weather {
             Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::without),
             _ => Weather {
                 kinds: self.kinds & !(1 << kind as u32),
+                removed_defaults: self.removed_defaults.map(|removed| removed | 1 << kind as u32),
                 freezes: self.freezes && kind != Kind::Clocks,
                 ..self
             },

@@ -57,6 +57,11 @@ impl FaultRates {
     }
 }
 
+/// Returns the links of a seed with a lossy network.
+pub(crate) fn lossy_link() -> LinkConfig {
+    LinkConfig { loss: Ratio::percent(20), ..LinkConfig::default() }
+}
+
 /// Returns what a kind of fault does to one operation of a disk.
 pub(crate) fn disk_fault(kind: Kind) -> Fault {
     match kind {

@@ -28,6 +28,7 @@ pub(super) struct Client {
     pub(super) started: cluster::StartedClient,
     /// Whether the client was stopped because its node went down.
     pub(super) was_stopped: Rc<Cell<bool>>,
+    pub(super) has_succeeded: Rc<Cell<bool>>,
     /// The handle to the client's process if it runs on a server's node, or else `None`.
     job: Option<Job>,
 }
@@ -39,8 +40,23 @@ impl Client {
         nodes: &[Rc<Node>],
         workload: Option<&Rc<Workload>>,
     ) -> Client {
-        let (world, server, was_stopped) =
-            (run.world, member.on.map(|at| nodes[at].id), Rc::new(Cell::new(false)));
+        Client::launch(run, member, nodes, workload, false)
+    }
+
+    /// Starts a setup client that may fail, because faults strike the cluster while it forms.
+    pub(super) fn start_attempt(run: &Rc<Run>, member: &'static Member, nodes: &[Rc<Node>]) -> Client {
+        Client::launch(run, member, nodes, None, true)
+    }
+
+    fn launch(
+        run: &Rc<Run>,
+        member: &'static Member,
+        nodes: &[Rc<Node>],
+        workload: Option<&Rc<Workload>>,
+        may_fail: bool,
+    ) -> Client {
+        let (world, server) = (run.world, member.on.map(|at| nodes[at].id));
+        let (was_stopped, has_succeeded) = (Rc::new(Cell::new(false)), Rc::new(Cell::new(false)));
         let client = |host, end: LocalBoxFuture<'static, ()>| Client {
             member,
             started: cluster::StartedClient {
@@ -51,6 +67,7 @@ impl Client {
                 end: end.shared(),
             },
             was_stopped: was_stopped.clone(),
+            has_succeeded: has_succeeded.clone(),
             job: None,
         };
         if let Some((pace, workload)) = member.adapter.zip(workload) {
@@ -60,7 +77,8 @@ impl Client {
         let (program, hung) = HungClient::listen(run, member, observed_program(run, member));
         // Being killed is acceptable for a `workload` client, and for a client that runs on a
         // server's node during the storm. All other clients must run to completion.
-        let may_be_stopped = member.is_workload || server.is_some() && member.phase == Phase::Storm;
+        let may_be_stopped =
+            may_fail || member.is_workload || server.is_some() && member.phase == Phase::Storm;
         let expectation = match member.phase {
             _ if may_be_stopped => Expectation::Workload,
             Phase::Setup => Expectation::Prerequisite,
@@ -83,11 +101,16 @@ impl Client {
                 .evidence
                 .add_gap(MissingEvidence::EmptyInput { name: member.host.group.clone(), source });
         }
-        let (run, stopped) = (run.clone(), was_stopped.clone());
+        let (run, stopped, succeeded) = (run.clone(), was_stopped.clone(), has_succeeded.clone());
         let program = output::on_end(program, &log.clone(), move |mut end| {
-            if member.is_workload && end.exit == Exit::Stopped && run.phases.is_calm() {
+            succeeded.set(end.exit.is_success());
+            if may_fail && !succeeded.get()
+                || member.is_workload && end.exit == Exit::Stopped && run.phases.is_calm()
+            {
                 return;
             }
+            // A client on a server shares its disk.
+            end.is_supervised |= server.is_some_and(|server| run.stage.context().faults.is_repaired(server));
             run.diagnosis.identify_stop(&mut end);
             stopped.set(end.exit == Exit::Stopped);
             log.ended(ProcessEnd { output: end.output + run.output.advice(), ..end });
@@ -99,7 +122,15 @@ impl Client {
             }
             None => {
                 let program = if input.is_some() { program.piped_stdin() } else { program };
-                let host = world.exec(&member.host.name, program);
+                let host = match world.id(&member.host.name) {
+                    // A setup client runs again.
+                    Some(host) => {
+                        world.replace_program(host, program);
+                        world.restart(host);
+                        host
+                    }
+                    None => world.exec(&member.host.name, program),
+                };
                 if let Some(input) = input {
                     world.write_stdin(host, input);
                     world.close_stdin(host);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::{LocalBoxFuture, join_all};
 use stormglass_harness::internal::cluster::{ClusterFrontEnd, ProbeLog};
 use stormglass_harness::internal::recovery::ProbeScope;
-use stormglass_harness::weather::{DEFAULT_STORM, Kind};
+use stormglass_harness::weather::{DEFAULT_STORM, Kind, Weather};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
@@ -39,6 +39,11 @@ impl ClusterFrontEnd for Started {
             Some(storm) => Box::pin(self.storm(storm)),
             None => Box::pin(sleep(if self.has_endless_work { DEFAULT_STORM } else { Duration::ZERO })),
         }
+    }
+
+    fn weather(&self) -> Option<Weather> {
+        let storm = self.run.setup.storm.as_ref().filter(|storm| storm.sequence.is_empty())?;
+        Some(storm.weather(Duration::ZERO))
     }
 
     fn targets_of(&self, kind: Kind) -> Vec<NodeId> {

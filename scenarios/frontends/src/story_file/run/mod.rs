@@ -13,6 +13,7 @@ mod diagnosis;
 mod directed;
 mod evidence;
 mod failover;
+mod forming;
 mod front_end;
 mod hung_client;
 mod last_lines;
@@ -82,6 +83,9 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
         let setup =
             setup.variants().find(|it| it.settings.fit(&stage)).expect("the file was read with all sizes");
         stage.world().set_file_system(setup.file_system);
+        for condition in &setup.conditions {
+            stage.context().conditions.fix(*condition);
+        }
         let meter = Rc::new(OpMeter::new(&stage, setup.strictness.policy()));
         let log =
             setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check, &setup.weights, meter.clone())));
@@ -119,12 +123,15 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
     // The deadlines of the phases end a run earlier, with a better message.
     let most_nodes = setup.variants().map(|it| it.nodes.len()).max().unwrap_or(0);
     let recoveries = recovery(setup) * (most_nodes as u32 + 2);
-    let limit = 2 * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
+    // A story may fix the time scale, however long its storm is.
+    let storms = if setup.edition.draws_conditions { 200 } else { 2 };
+    let limit = storms * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
     let story = Story::new("file", claim, run)
         .named(&setup.name)
         .with_edition(setup.edition)
         .with_profile(StoryKind::StoryFile)
         .needs_role_counts(most_nodes > 1 && setup.clients.iter().any(|client| client.adapter.is_some()))
+        .allows_early_faults(forming::allows_early_faults(setup))
         .limit(limit)
         .timeout(setup.timeout);
     let story = setup.date.into_iter().fold(story, Story::epoch).branches(start::seeds(setup));
@@ -163,13 +170,7 @@ impl Run {
         let nodes = Node::start_all(&self);
         failover::prepare(&self, &nodes);
         let servers = Vec::from_iter(nodes.iter().map(|node| node.clone() as Rc<dyn Server>));
-        self.phases.wait_until_ready(&servers, "the nodes become ready").await;
-        self.wait_for_announcement(&self.setup.nodes).await;
-        for table in self.clients_of(Phase::Setup).chunk_by(|one, next| one.host.group == next.host.group) {
-            let clients =
-                Vec::from_iter(table.iter().map(|client| Client::start(&self, client, &nodes, None)));
-            self.phases.setup_finishes(&clients::started(&clients)).await;
-        }
+        self.form_cluster(&nodes, &servers).await;
 
         let workload = Workload::new(&self);
         // Clients that only add to a history do not need each other, so `shrink` may leave some out.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stormglass_harness::internal::SharedStarts;
+use stormglass_harness::internal::{SeedCondition, SharedStarts};
 use stormglass_sim::time::sleep;
 
 use super::Run;
@@ -35,6 +35,9 @@ pub(super) fn seeds(setup: &Setup) -> SharedStarts {
     };
     let waits = setup.nodes.iter().any(is_awaited) || setup.clients.iter().any(|it| it.phase == Phase::Setup);
     match setup.seeds_per_start {
+        _ if setup.conditions.contains(&SeedCondition::FormingCluster) => {
+            SharedStarts { seeds: 1, interleaved: 1 }
+        }
         None if waits && !setup.settings.is_empty() => STARTS_WITH_SETTINGS,
         None if waits => STARTS,
         seeds => SharedStarts { seeds: seeds.unwrap_or(1), interleaved: 1 },

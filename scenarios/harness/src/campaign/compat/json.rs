@@ -74,6 +74,8 @@ struct ResultJson {
     converged_ns: Option<u64>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     settings: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    conditions: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     file: Option<String>,
     /// This field is only passed between processes, and is never stored in a file.
@@ -176,6 +178,7 @@ impl Serialize for RunResult {
             weather: run.weather,
             converged_ns: run.converged_ns,
             settings: run.settings,
+            conditions: run.conditions,
             file: run.file,
             examination: run.examination,
         }
@@ -223,6 +226,7 @@ impl<'de> Deserialize<'de> for RunResult {
             weather: json.weather,
             converged_ns: json.converged_ns,
             settings: json.settings,
+            conditions: json.conditions,
             file: json.file,
             examination: json.examination,
         })

@@ -2,14 +2,17 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::channel::{mpsc, oneshot};
+use futures::future::{Either, select};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
+use super::cancellation::Cancellation;
 use super::pacer::{IdleClient, Pace, Pacer, RESTART};
 use super::{OpEnding, OpMeter, PhasePlan, Phases, ReplyTally};
 use crate::Stage;
@@ -31,6 +34,9 @@ const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long an adapter retries a final read before it may leave the reads to another that has completed them. Its
 /// server may be a follower that never serves reads.
 const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A client with a longer mean pause is woken when the ordinary operations end.
+const SLOW_PAUSE: Duration = Duration::from_secs(1);
 
 /// The timeout of a probe that is not expected to work.
 const BRIEF_TIMEOUT: Duration = Duration::from_millis(200);
@@ -120,6 +126,8 @@ pub struct Driver {
     pacer: Pacer,
     meter: Rc<OpMeter>,
     is_paused: Cell<bool>,
+    /// Senders that are dropped to wake the slow clients.
+    sleepers: RefCell<BTreeMap<usize, oneshot::Sender<()>>>,
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
     answers: Option<Rc<RefCell<ReplyTally>>>,
@@ -149,6 +157,7 @@ impl Driver {
             meter: phases.meter.clone(),
             read_servers: RefCell::default(),
             is_paused: Cell::default(),
+            sleepers: RefCell::default(),
             busy: Cell::default(),
             answers: phases.answers.clone(),
             adapters: RefCell::default(),
@@ -172,21 +181,24 @@ impl Driver {
         while self.stage.context().shares_start() {
             sleep(Duration::from_millis(10)).await;
         }
+        let mut cancellation = Cancellation::default();
         loop {
             // Between 0.1 and 1.9 times the mean.
             let pause = pace.pause.mul_f64(0.1 + stream.below(1_800_000) as f64 / 1e6);
             let waiting =
                 IdleClient { client, pace, pause, was_answered, needs_restart: adapter.needs_restart() };
-            let bias = self.pacer.wait(waiting).await;
+            let bias = self.wait(waiting).await;
             if self.is_paused.get() {
                 break;
             }
             // `None` means a period without requests.
             let Some(bias) = bias else { continue };
-            let op = adapter.next(stream.next_u64(), bias);
+            let random = stream.next_u64();
+            let op = adapter.next(random, bias);
             // Shrinking may leave the operation out.
             if self.stage.step_enabled(&step) {
-                let ending = adapter.perform(&op, pace.timeout).await;
+                let ending =
+                    cancellation.perform(&self.stage, name, adapter, &op, pace.timeout, random).await;
                 was_answered = ending.is_answer();
                 if ending == OpEnding::Unknown {
                     adapter.note_unknown(&op);
@@ -201,6 +213,22 @@ impl Driver {
             sleep(RESTART).await;
         }
         FinalTasks(orders)
+    }
+
+    /// Waits for a client's next operation. A long pause ends with the ordinary operations, or it would look like a stall.
+    async fn wait(&self, waiting: IdleClient) -> Option<Bias> {
+        if waiting.pace.pause <= SLOW_PAUSE || !self.stage.context().switches().wakes_slow_clients {
+            return self.pacer.wait(waiting).await;
+        }
+        if self.is_paused.get() {
+            return None;
+        }
+        let (sleeper, woken) = oneshot::channel();
+        self.sleepers.borrow_mut().insert(waiting.client, sleeper);
+        match select(pin!(self.pacer.wait(waiting)), woken).await {
+            Either::Left((bias, _)) => bias,
+            Either::Right(_) => None,
+        }
     }
 
     /// Makes the adapter `name` perform its final reads and probes, until it is dismissed.
@@ -283,6 +311,7 @@ impl Driver {
     /// Ends the ordinary operations.
     pub(super) fn pause(&self) {
         self.is_paused.set(true);
+        self.sleepers.take();
     }
 
     pub(crate) fn names(&self) -> Vec<String> {

@@ -59,9 +59,8 @@ pub(super) struct LoadSchedule {
 }
 
 impl LoadSchedule {
-    /// Draws a random schedule of phases that starts now. Returns `None` if this seed has a steady
-    /// load.
-    pub(super) fn draw(world: World, duration: Duration, weights: OpWeights) -> Option<Self> {
+    /// Draws a random schedule of phases for the time `during`. Returns `None` if this seed has a steady load.
+    pub(super) fn draw(world: World, during: Range<Duration>, weights: OpWeights) -> Option<Self> {
         if weights.is_steady {
             return None;
         }
@@ -72,8 +71,9 @@ impl LoadSchedule {
             keys: rng.pick(&[KeySpread::Few, KeySpread::Few, KeySpread::Hot, KeySpread::Many])?,
             ..Bias::default()
         };
+        let duration = during.end - during.start;
         Some(Self {
-            during: world.now()..world.now() + duration,
+            during,
             usual: LoadPattern {
                 bias,
                 follows_faults: rng.percent(50),

@@ -8,7 +8,9 @@
 
 mod administration;
 mod answers;
+mod cancellation;
 mod catch_up;
+mod conditions;
 mod convergence;
 mod driver;
 mod evidence;
@@ -155,10 +157,14 @@ impl Phases {
             let server = servers.iter().find(|server| server.id() == node).cloned();
             Box::pin(async move { _ = join_all(server.iter().map(|server| server.ready())).await })
         }));
+        if participants.driver.is_some() && !self.plan.weights.is_steady {
+            self.faults.note_paced_clients();
+        }
         self.meter.servers.replace(participants.server_nodes().collect());
         self.prepare_baseline(participants, front_end);
         if front_end.has_final_phase() {
             self.storm(participants, front_end).await;
+            self.outlast_actions(participants).await;
             front_end.end_storm().await;
             let end_operations = async {
                 if let Some(driver) = &participants.driver {
@@ -244,7 +250,10 @@ impl Phases {
             drop(task::spawn(progress::watch(self.clone(), participants.clone(), limit)));
         }
         match self.pass {
-            RunPass::Rehearsal { repeats, .. } => self.rehearse(participants, front_end, repeats).await,
+            RunPass::Rehearsal { repeats, .. } => {
+                self.rehearse(participants, front_end, repeats).await;
+                self.rehearse_conditions(participants, front_end).await;
+            }
             _ => front_end.inject_faults().await,
         }
         // The list is empty unless the test declares changes of members.

@@ -3,6 +3,7 @@
 //! In a *burst*, clients pause less, and in a *spike* hardly at all. During *contention*, they use one key at once.
 
 use std::cell::OnceCell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_sim::activity::Phase;
@@ -12,6 +13,9 @@ use super::PhasePlan;
 use super::load::{BURST, LoadPattern, LoadSchedule};
 use super::peaks::LoadPeaks;
 use crate::Stage;
+use crate::faults::idle::IdlePeriods;
+use crate::story::context::ConditionInputs;
+use crate::weather::conditions::{Condition, Dimension};
 use crate::workloads::generator::{Bias, KeySpread};
 
 /// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
@@ -62,21 +66,25 @@ struct LoadVariation {
 pub(super) struct Pacer {
     stage: Stage,
     plan: PhasePlan,
+    idle: Rc<IdlePeriods>,
     /// It is drawn on first use, after the startup that several seeds share, so that each seed gets its own.
     variation: OnceCell<LoadVariation>,
 }
 
 impl Pacer {
     pub(super) fn new(stage: Stage, plan: PhasePlan) -> Pacer {
-        Pacer { stage, plan, variation: OnceCell::new() }
+        Pacer { idle: stage.context().faults.idle_periods(), stage, plan, variation: OnceCell::new() }
     }
 
     /// Waits until a client's next operation is due. Returns how to draw it, or `None` during a period without
     /// requests.
     pub(super) async fn wait(&self, waiting: IdleClient) -> Option<Bias> {
         let IdleClient { client, pace, pause, was_answered, needs_restart } = waiting;
-        let (load, now) = (self.load(), self.stage.world().now());
-        let peaks = self.peaks().filter(|_| !load.is_silent && !needs_restart);
+        let variation = self.variation.get_or_init(|| self.draw_variation(pace));
+        self.idle.await_end().await;
+        let (load, now) = (self.load(variation), self.now());
+        let is_over = self.stage.world().activity(|activity| activity.phase) == Phase::Calm;
+        let peaks = variation.peaks.as_ref().filter(|_| !is_over && !load.is_silent && !needs_restart);
         // A spike must not flood a server that refuses, nor leave a backlog that `progress` would take for an outage.
         let spikes = peaks.filter(|_| was_answered && !pace.is_binding && self.plan.progress.is_none());
         if spikes.is_some_and(|it| it.take_spike(client, now, self.stage.context().faults.wants_writes())) {
@@ -95,10 +103,12 @@ impl Pacer {
         } else {
             is_prompted = timeout(pause, self.stage.context().faults.next_fault_change()).await.is_ok();
         }
-        let LoadPattern { is_silent, bias, .. } = self.load();
+        self.idle.await_end().await;
+        let LoadPattern { is_silent, bias, .. } = self.load(variation);
         match contention {
             _ if is_prompted => Some(bias),
             _ if is_silent => None,
+            Some(_) if peaks.is_some_and(|peaks| !peaks.shares_key(now)) => Some(bias),
             Some(_) => Some(Bias {
                 keys: KeySpread::One,
                 read_percent: bias.read_percent.or(Some(CONTENTION_READS)),
@@ -108,27 +118,38 @@ impl Pacer {
         }
     }
 
-    fn variation(&self) -> &LoadVariation {
-        self.variation.get_or_init(|| {
-            let (world, PhasePlan { storm, weights, spikes, .. }) = (self.stage.world(), self.plan);
-            let schedule = LoadSchedule::draw(world, storm, weights);
-            let limits =
-                spikes.filter(|_| !weights.is_steady && self.stage.context().switches().has_load_peaks);
-            LoadVariation { schedule, peaks: limits.and_then(|limits| LoadPeaks::draw(world, storm, limits)) }
-        })
+    /// Returns the time by which the load is planned. It stands still during idle periods.
+    fn now(&self) -> Duration {
+        self.idle.busy_time(self.stage.world())
     }
 
-    fn peaks(&self) -> Option<&LoadPeaks> {
-        let is_over = self.stage.world().activity(|activity| activity.phase) == Phase::Calm;
-        self.variation().peaks.as_ref().filter(|_| !is_over)
+    fn draw_variation(&self, pace: Pace) -> LoadVariation {
+        let (world, context) = (self.stage.world(), self.stage.context());
+        let PhasePlan { storm, weights, spikes, progress, .. } = self.plan;
+        let schedule = LoadSchedule::draw(world, self.now()..self.now() + storm, weights);
+        let limits = spikes.filter(|_| !weights.is_steady && context.switches().has_load_peaks);
+        let peaks = limits.and_then(|limits| {
+            if !context.conditions.are_drawn() {
+                return LoadPeaks::draw(world, storm, limits);
+            }
+            let excluded = (pace.is_binding || progress.is_some()).then_some(Condition::DenseLoad);
+            let inputs = ConditionInputs { has_single_server: limits.has_single_server, excluded };
+            LoadPeaks::of_condition(
+                context.conditions.draw(Dimension::Load, inputs),
+                self.now(),
+                storm,
+                limits,
+            )
+        });
+        LoadVariation { schedule, peaks }
     }
 
-    fn load(&self) -> LoadPattern {
-        let (PhasePlan { weights, progress, .. }, schedule) = (self.plan, &self.variation().schedule);
+    fn load(&self, LoadVariation { schedule, .. }: &LoadVariation) -> LoadPattern {
+        let PhasePlan { weights, progress, .. } = self.plan;
         let load = if self.stage.context().faults.wants_reads() && !weights.is_steady {
             LoadPattern::for_stale_reads(weights)
         } else {
-            schedule.as_ref().map(|schedule| schedule.at(self.stage.world().now())).unwrap_or_default()
+            schedule.as_ref().map(|schedule| schedule.at(self.now())).unwrap_or_default()
         };
         // The `progress` check needs clients that keep writing, so if it is enabled, replace a load
         // that has few writes with the default load.

@@ -10,7 +10,7 @@ use stormglass_sim::{NodeId, World};
 
 use super::{Driver, ProbeLog};
 use crate::recovery::ProbeScope;
-use crate::weather::Kind;
+use crate::weather::{Kind, Weather};
 
 /// The participants of a run.
 #[derive(Clone)]
@@ -99,6 +99,9 @@ pub trait Server {
 pub trait ClusterFrontEnd {
     /// Injects the faults, and returns when all have ended.
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()>;
+
+    /// Returns the random faults of the storm, or `None` if it has a fixed sequence or there is none.
+    fn weather(&self) -> Option<Weather>;
 
     /// Returns the servers that the storm may strike with this kind of fault.
     fn targets_of(&self, kind: Kind) -> Vec<NodeId>;

@@ -1,8 +1,8 @@
 //! Adds short periods of heavy load to a storm.
 //!
-//! In a *spike*, the clients of a single server work without pauses, which fills logs and memtables, and keeps
-//! operations in flight when a fault strikes. During *contention*, clients use one key at the same instant, which
-//! exposes races.
+//! In a *spike*, clients work without pauses, which fills logs and memtables, and keeps operations in flight when a
+//! fault strikes. During *contention*, clients act at the same instant, which exposes races. In edition 3, a seed's
+//! load has one of the two in all periods, or neither. Earlier editions mix them.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -12,6 +12,7 @@ use stormglass_sim::chance::Ratio;
 
 use crate::Stage;
 use crate::support::{SmallRng, WORKLOAD_PHASES};
+use crate::weather::conditions::Condition;
 
 /// A storm is divided into this many periods, unless they would be shorter than `MIN_PERIOD`.
 const PERIODS: u32 = 16;
@@ -21,6 +22,9 @@ const MIN_PERIOD: Duration = Duration::from_millis(400);
 /// operations.
 const CONTENTION_CLIENTS: usize = 6;
 
+/// The operations of a dense load on a single server, which needs many to rotate its log and compact.
+const SINGLE_SERVER_OPERATIONS: u64 = 1200;
+
 /// How much work the spikes of one run may add.
 #[derive(Clone, Copy, Debug)]
 pub struct SpikeLimits {
@@ -28,21 +32,25 @@ pub struct SpikeLimits {
     pub clients: usize,
     /// The operations of all spikes together. It bounds the CPU time of a seed, however long its storm is.
     pub operations: u64,
+    /// Whether the test has only one server.
+    pub has_single_server: bool,
 }
 
 impl SpikeLimits {
     /// The limits for a built-in workload.
-    pub const DEFAULT: SpikeLimits = SpikeLimits { clients: 3, operations: 400 };
+    pub const DEFAULT: SpikeLimits = SpikeLimits { clients: 3, operations: 400, has_single_server: false };
 
-    /// Returns the limits for a test with this many servers. Several servers get no spikes, because the extra CPU time
-    /// cancels out the extra bugs found.
+    /// Returns the limits for a test with this many servers. Before edition 3, several servers get no spikes, because
+    /// the extra CPU time in most seeds cancels out the extra bugs found.
     #[must_use]
     pub fn for_servers(self, servers: usize, stage: &Stage) -> SpikeLimits {
-        if servers > 1 && stage.context().switches().spikes_need_single_server {
-            SpikeLimits { operations: 0, ..self }
-        } else {
-            self
-        }
+        let has_single_server = servers <= 1;
+        let operations = match stage.context().edition().draws_conditions {
+            true if has_single_server => SINGLE_SERVER_OPERATIONS,
+            false if !has_single_server && stage.context().switches().spikes_need_single_server => 0,
+            _ => self.operations,
+        };
+        SpikeLimits { operations, has_single_server, ..self }
     }
 }
 
@@ -52,6 +60,18 @@ enum LoadPeriod {
     /// It begins with this many operations without pauses.
     Spike(u64),
     Contention,
+}
+
+/// Which periods of a storm have which peak.
+#[derive(Clone, Copy)]
+enum PeakPattern {
+    All(LoadPeriod),
+    /// Each period is drawn with `salt`, and gets a peak with these percentages.
+    Mixed {
+        salt: u64,
+        spike_percent: u64,
+        contention_percent: u64,
+    },
 }
 
 /// The spike of the current period.
@@ -66,11 +86,7 @@ struct Spike {
 pub(super) struct LoadPeaks {
     start: Duration,
     period: Duration,
-    /// The seed from which the kind of each period is derived.
-    salt: u64,
-    /// The percentage of the periods that begin with a spike.
-    spike_percent: u64,
-    contention_percent: u64,
+    pattern: PeakPattern,
     limits: SpikeLimits,
     operations_left: Cell<u64>,
     spike: RefCell<Spike>,
@@ -81,16 +97,40 @@ impl LoadPeaks {
     pub(super) fn draw(world: World, storm: Duration, limits: SpikeLimits) -> Option<Self> {
         // 85% of the seeds have peaks. One decision seeds them all, so shrinking can remove them at once.
         let rng = &mut SmallRng(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(85), 1 << 52)?);
-        Some(Self {
-            start: world.now(),
-            period: (storm / PERIODS).max(MIN_PERIOD),
+        let pattern = PeakPattern::Mixed {
             salt: rng.below(u64::MAX),
             spike_percent: rng.pick(&[15, 30, 50])?,
             contention_percent: rng.pick(&[15, 30, 45])?,
-            limits,
-            operations_left: Cell::new(limits.operations),
-            spike: RefCell::default(),
-        })
+        };
+        Some(Self::new(world.now(), storm, pattern, limits))
+    }
+
+    /// Returns the peaks of the load that a seed of edition 3 has drawn.
+    pub(super) fn of_condition(
+        load: Condition,
+        start: Duration,
+        storm: Duration,
+        limits: SpikeLimits,
+    ) -> Option<Self> {
+        let (period, operations) = match load {
+            Condition::DenseLoad => {
+                (LoadPeriod::Spike(limits.operations / u64::from(PERIODS)), limits.operations)
+            }
+            Condition::Lockstep => (LoadPeriod::Contention, 0),
+            _ => return None,
+        };
+        Some(Self::new(start, storm, PeakPattern::All(period), SpikeLimits { operations, ..limits }))
+    }
+
+    fn new(start: Duration, storm: Duration, pattern: PeakPattern, limits: SpikeLimits) -> Self {
+        let (period, operations_left) = ((storm / PERIODS).max(MIN_PERIOD), Cell::new(limits.operations));
+        Self { start, period, pattern, limits, operations_left, spike: RefCell::default() }
+    }
+
+    /// Returns whether the clients of a round of contention use one key. If all periods have such rounds, only every
+    /// other does, so that the other keys are written too.
+    pub(super) fn shares_key(&self, now: Duration) -> bool {
+        matches!(self.pattern, PeakPattern::Mixed { .. }) || self.number_at(now).is_multiple_of(2)
     }
 
     fn number_at(&self, now: Duration) -> u32 {
@@ -98,13 +138,19 @@ impl LoadPeaks {
     }
 
     fn period(&self, number: u32) -> LoadPeriod {
-        let rng = &mut SmallRng(self.salt ^ u64::from(number));
+        let (salt, spike_percent, contention_percent) = match self.pattern {
+            PeakPattern::All(period) => return period,
+            PeakPattern::Mixed { salt, spike_percent, contention_percent } => {
+                (salt, spike_percent, contention_percent)
+            }
+        };
+        let rng = &mut SmallRng(salt ^ u64::from(number));
         match rng.below(100) {
-            drawn if drawn < self.spike_percent => {
+            drawn if drawn < spike_percent => {
                 // A quarter, an eighth or a sixteenth of the run's limit.
                 LoadPeriod::Spike(self.limits.operations >> (2 + rng.below(3)))
             }
-            drawn if drawn < self.spike_percent + self.contention_percent => LoadPeriod::Contention,
+            drawn if drawn < spike_percent + contention_percent => LoadPeriod::Contention,
             _ => LoadPeriod::Usual,
         }
     }

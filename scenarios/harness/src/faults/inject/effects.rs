@@ -183,12 +183,7 @@ impl Injector {
         let (world, kind) = (self.world, due.fault.kind);
         let mut is_overdue = false;
         if matches!(kind, Kind::Restarts | Kind::Upgrades) {
-            active::terminate(world, node);
-            let may_be_slow = world.is_executable(node) || self.shared.borrow().libraries.contains(&node);
-            let deadline = world.now() + if may_be_slow { GRACE_OF_EXECUTABLES } else { GRACE };
-            while world.is_up(node) && world.now() < deadline {
-                sleep(POLL).await;
-            }
+            self.terminate(node).await;
             is_overdue = world.is_up(node) && world.is_executable(node);
             self.shared.borrow_mut().overdue.extend(is_overdue.then_some(node));
         }
@@ -212,6 +207,17 @@ impl Injector {
         } else if kind == Kind::Upgrades {
             self.mark(due, node, "it is upgraded");
             hooks.on_upgrade.expect("a story with upgrades calls `Stage::on_upgrade`")(node);
+        }
+    }
+
+    /// Asks a node to stop, and waits until it has, or until its time is up.
+    pub(super) async fn terminate(&self, node: NodeId) {
+        let world = self.world;
+        active::terminate(world, node);
+        let may_be_slow = world.is_executable(node) || self.shared.borrow().libraries.contains(&node);
+        let deadline = world.now() + if may_be_slow { GRACE_OF_EXECUTABLES } else { GRACE };
+        while world.is_up(node) && world.now() < deadline {
+            sleep(POLL).await;
         }
     }
 

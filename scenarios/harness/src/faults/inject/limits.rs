@@ -70,6 +70,7 @@ impl Injector {
         }
         let starts = self.world.starts(node);
         self.active.impose(self.world, vec![Effect::Outage(node, kind)]).during(self.affect(due, node)).await;
+        self.repair(node, kind).await;
         if self.world.starts(node) > starts {
             self.await_readiness(node).await;
         }

@@ -8,6 +8,7 @@ mod administration;
 mod crash_points;
 mod effects;
 mod limits;
+mod operator;
 mod report;
 mod roles;
 mod wait;
@@ -29,6 +30,7 @@ use stormglass_sim::{NodeId, World};
 use self::roles::{ReportedLeader, TargetNodes};
 use self::wait::FaultTrigger;
 use super::active::{self, ActiveEffects};
+use super::idle::IdlePeriods;
 use super::log::FinishedWait;
 use super::past::PastEvents;
 use super::planner::{Planner, StormView};
@@ -47,6 +49,9 @@ pub(crate) struct Injector {
     topology: Topology,
     shared: Rc<RefCell<StormState>>,
     active: Rc<ActiveEffects>,
+    idle: Rc<IdlePeriods>,
+    /// The idle time before this injector was created.
+    earlier_idle_time: Duration,
     traffic: PeerTraffic,
     past: RefCell<PastEvents>,
     pub(crate) began: Duration,
@@ -133,6 +138,8 @@ impl Injector {
             topology,
             shared: shared.clone(),
             active: shared.borrow().active.clone(),
+            idle: shared.borrow().idle.clone(),
+            earlier_idle_time: shared.borrow().idle.total(world),
             past: RefCell::default(),
             began: world.now(),
             max_down: usize::MAX,
@@ -316,11 +323,12 @@ impl Injector {
         }
     }
 
-    /// Returns the time of the storm.
+    /// Returns the time of the storm, which stands still during idle periods.
     fn now(&self) -> Duration {
         let stalled =
             if self.waits_for_progress { self.shared.borrow().progress.stalled_for } else { Duration::ZERO };
-        (self.world.now() - self.began).saturating_sub(stalled)
+        let idle = self.idle.total(self.world) - self.earlier_idle_time;
+        (self.world.now() - self.began).saturating_sub(stalled + idle)
     }
 
     fn left(&self) -> Duration {
@@ -344,6 +352,7 @@ impl Injector {
                 Some(end) => drop(select(end, timer).await),
                 None => timer.await,
             }
+            self.idle.await_end().await;
         }
     }
 }

@@ -67,14 +67,16 @@ impl StrategyMix {
     }
 
     pub(super) fn draw(&self, rng: &mut SmallRng, has_quorum_workload: bool) -> Strategy {
-        let weights = if self.weights == [None; 6] && !has_quorum_workload {
-            OTHER_WEIGHTS
-        } else {
-            self.all_weights()
-        };
+        let weights =
+            if !self.is_chosen() && !has_quorum_workload { OTHER_WEIGHTS } else { self.all_weights() };
         let drawn = rng.below(weights.iter().sum());
         // Take the first strategy at which the running sum of the weights exceeds `drawn`.
         STRATEGIES[(1..weights.len()).filter(|count| weights[..*count].iter().sum::<u64>() <= drawn).count()]
+    }
+
+    /// Returns whether the user has set any weight.
+    pub(crate) fn is_chosen(&self) -> bool {
+        self.weights != [None; 6]
     }
 
     /// Returns whether the user has set the weight of a strategy.

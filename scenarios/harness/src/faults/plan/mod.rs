@@ -7,6 +7,7 @@ mod episodes;
 mod events;
 pub(crate) mod mix;
 mod periodic;
+mod rare;
 pub(crate) mod repeat;
 mod rotation;
 mod strategy;
@@ -23,7 +24,7 @@ use super::planner::Planner;
 use super::step::{Fault, PlanStep, Script};
 use super::topology::Topology;
 use crate::support::{Occurs, STYLE, SmallRng};
-use crate::weather::{FaultPlan, Kind, PartitionShape, Weather};
+use crate::weather::{FaultPlan, FaultRates, Kind, PartitionShape, Weather, lossy_link};
 
 /// The longest delay of a late message.
 pub(crate) const LATE: Duration = Duration::from_secs(4);
@@ -43,6 +44,21 @@ pub(crate) struct PlanInputs<'a> {
     pub(crate) has_workload: bool,
     /// Whether the test has the check `progress`.
     pub(crate) checks_progress: bool,
+    /// Whether a server is restarted after a disk error.
+    pub(crate) has_operator: bool,
+    /// Whether the seed has drawn a lossy network.
+    pub(crate) is_lossy: bool,
+}
+
+impl PlanInputs<'_> {
+    /// Applies the rules of edition 3 to the rates that a planner has drawn.
+    fn adapt_rates(&self, rates: &mut FaultRates) {
+        if self.is_lossy {
+            rates.link = Some(lossy_link());
+        }
+        // Errors that all disks have throughout the storm would keep every server restarting.
+        rates.disks.retain(|rate| !(self.has_operator && rate.kind.fails_disk()));
+    }
 }
 
 /// A storm before it begins. Its script has the length and the rates, and gets the planners' steps as they are taken.

@@ -38,6 +38,7 @@ impl StormPlan {
         let times =
             StormTimes { onset: timed.first().map_or(scale / 10, |it| it.at), scale, storm: drawn.lasts };
         draw_rates(&mut drawn, &context, strategy, &timed, rng);
+        context.adapt_rates(&mut drawn.rates);
 
         let mut planners = Vec::<Box<dyn Planner>>::new();
         let mut wants_reads = false;

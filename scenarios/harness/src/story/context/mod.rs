@@ -1,12 +1,14 @@
 //! The state of one run, which lies behind the user's `Stage`. Front ends reach it through `Stage::context`.
 //!
-//! It has three owners with private fields. Each calls only those to its right, and reads the inputs in `setup.rs`.
+//! It has three owners with private fields. Each calls only those to its right, and reads the inputs in `setup.rs` and
+//! the seed's conditions.
 //!
 //! ```text
 //! FaultControl ──► ClientTracker ──► RunEvidence
 //! ```
 
 mod clients;
+mod conditions;
 pub(crate) mod evidence;
 mod faults;
 mod final_state;
@@ -20,6 +22,8 @@ use std::rc::Rc;
 use stormglass_sim::World;
 
 use self::clients::ClientTracker;
+use self::conditions::SeedConditions;
+pub(crate) use self::conditions::{ConditionInputs, planned_condition};
 pub(crate) use self::evidence::RunEvidence;
 pub(crate) use self::faults::FaultControl;
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
@@ -31,6 +35,7 @@ pub struct RunContext {
     world: World,
     pub(crate) setup: Rc<RunSetup>,
     settings: RefCell<BTreeMap<String, settings::DrawnSetting>>,
+    pub conditions: Rc<SeedConditions>,
     pub faults: Rc<FaultControl>,
     pub clients: Rc<ClientTracker>,
     pub evidence: Rc<RunEvidence>,
@@ -42,8 +47,15 @@ impl RunContext {
         let setup = Rc::new(setup);
         let evidence = Rc::new(RunEvidence::new(world, setup.clone()));
         let clients = Rc::new(ClientTracker::new(world, setup.clone(), evidence.clone()));
-        let faults = Rc::new(FaultControl::new(world, setup.clone(), evidence.clone(), clients.clone()));
-        Rc::new(Self { world, setup, settings: RefCell::default(), faults, clients, evidence })
+        let conditions = Rc::new(SeedConditions::new(world, setup.clone(), evidence.clone()));
+        let faults = Rc::new(FaultControl::new(
+            world,
+            setup.clone(),
+            evidence.clone(),
+            clients.clone(),
+            conditions.clone(),
+        ));
+        Rc::new(Self { world, setup, settings: RefCell::default(), conditions, faults, clients, evidence })
     }
 
     /// Returns the behaviour of this run, which differs if it replays an older finding.

@@ -49,6 +49,11 @@ impl SeedPosition {
     }
 }
 
+/// Returns a seed's place in its round of `count` consecutive seeds, in an order that depends on `name`.
+pub(super) fn place_in_round(name: &str, seed: u64, count: usize) -> usize {
+    SeedPosition::of(seed, None).assign(name, count)
+}
+
 /// Scrambles a number, with one step of SplitMix64.
 fn mix(mut number: u64) -> u64 {
     stormglass_sim::chance::split_mix(&mut number)

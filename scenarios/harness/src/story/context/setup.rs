@@ -2,6 +2,7 @@
 //! starts, and the three owners of the run's state read them.
 
 use std::cell::Cell;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
@@ -23,6 +24,8 @@ pub(crate) struct RunSetup {
     /// Whether the run is still in the boot phase that it shares with other seeds.
     pub(crate) shares_start: Cell<bool>,
     pub(crate) starts: Option<SharedStarts>,
+    /// The virtual time after which the run is a liveness violation.
+    pub(crate) time_limit: Duration,
     pub(crate) options: RunOptions,
     pub(crate) story: crate::story::edition::StoryRules,
     /// Whether a front end, such as that of story files, has built the story and records the evidence itself.

@@ -342,7 +342,8 @@ impl Node {
         ProcessEnd {
             exit: if was_asked && has_stop_code { Exit::Code(0) } else { end.exit },
             stop_signal: was_asked.then_some(signal),
-            is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
+            is_supervised: self.restarts_after(end.exit) && self.is_set_up.get()
+                || self.run.stage.context().faults.is_repaired(self.id),
             is_programming_error: (!self.run.setup.application.is_empty()
                 || self.run.stage.context().faults.is_leaving(self.id) && !self.restarts_after(end.exit))
                 && output::is_programming_error(&end.symptoms.origin),

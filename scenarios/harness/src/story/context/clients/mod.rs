@@ -55,7 +55,7 @@ struct TrackerState {
     calm_since: Option<Duration>,
     /// The time since which every step has been skipped because `shrink` removed it. `None` if the latest step ran.
     steps_removed_since: Option<Duration>,
-    /// When a schedule that was not fair was replaced by the default; zero if none was.
+    /// The time from which timeouts count: when an unfair schedule was replaced, or a deliberate pause ends.
     fair_from: Duration,
     longest_wait: Option<Duration>,
 }

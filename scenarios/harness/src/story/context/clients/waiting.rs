@@ -43,6 +43,12 @@ impl ClientTracker {
         replaced
     }
 
+    /// Restarts the timeouts of all waits after `pause`, in which clients do nothing on purpose.
+    pub(crate) fn postpone_timeouts(&self, pause: Duration) {
+        let state = &mut *self.state.borrow_mut();
+        state.fair_from = state.fair_from.max(self.world.now() + pause);
+    }
+
     pub(crate) async fn await_all(&self, within: Duration) {
         self.wait_for(within, "every client finishes", WaitGoal::Clients, &|| self.unfinished(), &Vec::new)
             .await;

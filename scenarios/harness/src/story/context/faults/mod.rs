@@ -1,8 +1,11 @@
 //! Owns the faults of a run. Stories and front ends declare here what faults may do, and ask what they have done.
 //!
-//! `storm.rs` runs the storms. The planners and the injector that it uses are in the top module `faults`.
+//! `storm.rs` runs the storms, `time_scale.rs` stretches them, and `forming.rs` strikes before them. The planners
+//! and the injector that it uses are in the top module `faults`.
 
+mod forming;
 mod storm;
+mod time_scale;
 
 use std::cell::{Cell, Ref, RefCell};
 use std::collections::BTreeMap;
@@ -14,13 +17,14 @@ use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::{NodeId, World};
 
-use super::{ClientTracker, RunEvidence, RunSetup};
+use super::{ClientTracker, RunEvidence, RunSetup, SeedConditions};
 use crate::faults::actions::{Action, Actions, MembershipHooks};
 use crate::faults::administrator::Administrator;
 use crate::faults::log::FaultLog;
 use crate::faults::membership::{MemberList, Membership};
 use crate::faults::state::{Failover, FindLeader, Hook, StormState};
 use crate::weather::Kind;
+use crate::weather::conditions::Condition;
 
 /// The owner of a run's faults. It shares their state only with the injectors and administrators that it creates.
 ///
@@ -30,8 +34,12 @@ pub struct FaultControl {
     setup: Rc<RunSetup>,
     evidence: Rc<RunEvidence>,
     clients: Rc<ClientTracker>,
+    conditions: Rc<SeedConditions>,
     storm: Rc<RefCell<StormState>>,
+    /// The length of the storm of random faults that runs now, without its idle periods.
+    storm_length: Cell<Option<Duration>>,
     storm_ended_at: Cell<Option<Duration>>,
+    has_paced_clients: Cell<bool>,
 }
 
 impl FaultControl {
@@ -40,8 +48,35 @@ impl FaultControl {
         setup: Rc<RunSetup>,
         evidence: Rc<RunEvidence>,
         clients: Rc<ClientTracker>,
+        conditions: Rc<SeedConditions>,
     ) -> Self {
-        Self { world, setup, evidence, clients, storm: Rc::default(), storm_ended_at: Cell::default() }
+        let has_operator = setup.story.edition.has_all_faults;
+        Self {
+            world,
+            setup,
+            evidence,
+            clients,
+            conditions,
+            storm: Rc::new(RefCell::new(StormState::new(has_operator))),
+            storm_length: Cell::default(),
+            storm_ended_at: Cell::default(),
+            has_paced_clients: Cell::default(),
+        }
+    }
+
+    /// Returns the length of the storm of random faults that runs now, if one does.
+    pub(crate) fn storm_length(&self) -> Option<Duration> {
+        self.storm_length.get()
+    }
+
+    /// Returns whether clients abandon some of their calls now.
+    pub(crate) fn abandons_calls(&self) -> bool {
+        self.storm_length.get().is_some() && self.conditions.has(Condition::AbandonedCalls)
+    }
+
+    /// Returns whether a node is restarted if it exits now, because its disk has failed.
+    pub fn is_repaired(&self, node: NodeId) -> bool {
+        self.setup.story.edition.has_all_faults && self.world.had_disk_fault(node)
     }
 
     fn with<R>(&self, act: impl FnOnce(&mut StormState) -> R) -> R {

@@ -1,6 +1,7 @@
 //! Runs one storm: chooses its plan from the seed or from a finding, hands the plan to the injector, and then begins
 //! the recovery phase.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -17,7 +18,9 @@ use crate::faults::plan::timeline::{TimedFault, Timeline};
 use crate::faults::plan::{PlanInputs, StormPlan};
 use crate::faults::topology::Topology;
 use crate::outcome::MissingEvidence;
+use crate::story::context::ConditionInputs;
 use crate::support::{FaultName, happens};
+use crate::weather::conditions::{Condition, Dimension};
 use crate::weather::{Kind, Strike, Target, Weather};
 
 /// How long a server is down in the restart after the final reads.
@@ -38,14 +41,35 @@ impl FaultControl {
             let has_workload = self.with(|state| state.has_workload);
             let checks_progress = self.with(|state| state.progress.is_checked);
             let actions = &self.with(|state| state.actions.all.keys().cloned().collect::<Vec<_>>());
-            let context = PlanInputs { world, weather, topology, actions, has_workload, checks_progress };
+            let edition = self.setup.story.edition;
+            let weather = weather.in_edition(edition);
+            let has_operator = edition.has_all_faults;
+            let mut context = PlanInputs {
+                world,
+                weather,
+                topology,
+                actions,
+                has_workload,
+                checks_progress,
+                has_operator,
+                is_lossy: false,
+            };
+            self.storm_length.set(Some(weather.lasts.1));
+            let time_factor = self.draw_conditions(&context, dependencies).await;
+            context.is_lossy = self.conditions.has(Condition::LossyNetwork) && weather.has(Kind::Links);
             self.with(|storm| storm.record.enabled.extend(Kind::all().filter(|kind| weather.has(*kind))));
             let plan = self.plan(&context, dependencies);
             let context =
                 PlanInputs { topology: &topology.clone().sparing(world, &plan.script.spared), ..context };
             let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&context, first));
             self.with(|storm| storm.final_restart = restart);
-            self.follow(plan, context.topology, Some(&weather)).await;
+            let storm = self.follow(plan, context.topology, Some(&weather));
+            if time_factor > 1 {
+                select(storm, pin!(self.stretch_time(time_factor))).await;
+            } else {
+                storm.await;
+            }
+            self.storm_length.take();
             // With `minority_stays_down`, the storm ends with one more crash.
             if let Some(outage) = final_outage(&context) {
                 let mut injector = self.injector(context.topology.clone());
@@ -54,6 +78,39 @@ impl FaultControl {
             }
             self.end_storm();
         })
+    }
+
+    /// Draws the conditions that depend on a storm, except for those that contradict what the test has set. Returns the
+    /// factor of the time scale.
+    async fn draw_conditions(&self, context: &PlanInputs<'_>, dependencies: &[NodeId]) -> u32 {
+        let PlanInputs { weather, topology, has_workload, checks_progress, .. } = context;
+        if !self.conditions.are_drawn() || !weather.has_faults() || topology.servers.is_empty() {
+            return 1;
+        }
+        let inputs = ConditionInputs { has_single_server: topology.servers.len() == 1, excluded: None };
+        // An application has strategies of its own, which decide about the pace and the network.
+        if dependencies.is_empty() {
+            if !weather.every_kind && !weather.may_outlast_clients && !self.setup.options.strategy.is_chosen()
+            {
+                self.conditions.draw(Dimension::FaultPace, inputs);
+            }
+            if weather.has(Kind::Links) && !checks_progress {
+                self.conditions.draw(Dimension::Network, inputs);
+            }
+        }
+        // The check `progress` needs clients that keep trying.
+        if *checks_progress {
+            return 1;
+        }
+        if *has_workload {
+            self.conditions.draw(Dimension::Cancellation, inputs);
+        }
+        if !(weather.may_stretch && self.has_paced_clients.get())
+            && self.conditions.chosen(Dimension::TimeScale).is_none()
+        {
+            return 1;
+        }
+        self.draw_time_scale(weather.lasts.1, inputs).await
     }
 
     fn plan(&self, context: &PlanInputs<'_>, dependencies: &[NodeId]) -> StormPlan {
@@ -72,13 +129,20 @@ impl FaultControl {
         }
         // Draw a plan even if a recorded script replaces it below, because the runs that verify a fix may copy these
         // random decisions.
-        let mut plan = StormPlan::for_dependencies(context, rules.strategy, dependencies)
-            .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy));
+        let mut plan = if self.conditions.has(Condition::RareFaults) {
+            StormPlan::with_rare_faults(context)
+        } else {
+            StormPlan::for_dependencies(context, rules.strategy, dependencies)
+                .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy))
+        };
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
         // The index of this storm among those with a fault strategy, each of which records a script.
         let number = self.with(|storm| storm.record.scripts.len());
         if let Some(script) = rules.scripts.get(number) {
             plan = StormPlan::of_script(script.clone(), weather);
+            if !context.is_lossy {
+                plan.script.remove_lasting_loss();
+            }
         }
         // Faults copied from another run replace the planned ones, as far as this weather allows them.
         if let Some(mut faults) = rules.steps.clone() {

@@ -1,0 +1,104 @@
+//! The start of a story file: the nodes become ready, and the setup clients run. In some seeds, faults strike meanwhile.
+
+use std::rc::Rc;
+
+use futures::future::join_all;
+use stormglass_harness::Weather;
+use stormglass_harness::internal::SeedCondition;
+use stormglass_harness::internal::cluster::Server;
+use stormglass_sim::NodeId;
+use stormglass_sim::time::timeout;
+
+use super::Run;
+use super::clients::{self, Client};
+use super::nodes::Node;
+use crate::story_file::member::{Announces, Member};
+use crate::story_file::schema::Phase;
+use crate::story_file::setup::Setup;
+
+const READY: &str = "the nodes become ready";
+
+/// The faults that a seed injects while its cluster forms.
+struct EarlyFaults {
+    weather: Weather,
+    servers: Vec<NodeId>,
+}
+
+/// Returns whether some seeds of a story may have faults before the storm.
+pub(super) fn allows_early_faults(setup: &Setup) -> bool {
+    let has_setup = setup.clients.iter().any(|client| client.phase == Phase::Setup);
+    setup.storm.as_ref().is_some_and(|storm| storm.may_begin_early)
+        && !setup.conditions.contains(&SeedCondition::FormedCluster)
+        && setup.application.is_empty()
+        && setup.nodes.iter().chain(&setup.clients).all(|member| member.announces == Announces::No)
+        && (has_setup || can_repeat_first_start(setup))
+}
+
+/// Returns whether the first start of the nodes is like any other, and is awaited. A `setup` command or the entrypoint
+/// of an image may leave a half-initialised folder, which it refuses afterwards.
+fn can_repeat_first_start(setup: &Setup) -> bool {
+    setup.nodes.iter().all(|node| node.setup.is_none() && node.base.is_none())
+        && setup.nodes.iter().any(|node| node.ready.is_some() || node.started.is_some())
+}
+
+impl Run {
+    /// Returns when the nodes are ready and the setup clients have finished.
+    pub(super) async fn form_cluster(self: &Rc<Self>, nodes: &[Rc<Node>], servers: &[Rc<dyn Server>]) {
+        let (faults, early) = (&self.stage.context().faults, self.early_faults(nodes));
+        if let Some(early) = early.as_ref().filter(|_| can_repeat_first_start(self.setup)) {
+            let ready = timeout(self.setup.deadline, join_all(servers.iter().map(|server| server.ready())));
+            _ = faults.strike_during(ready, early.weather, &early.servers).await;
+        }
+        self.phases.wait_until_ready(servers, READY).await;
+        self.wait_for_announcement(&self.setup.nodes).await;
+        for table in self.clients_of(Phase::Setup).chunk_by(|one, next| one.host.group == next.host.group) {
+            if let Some(early) = &early {
+                self.set_up_despite_faults(table, nodes, servers, early).await;
+                continue;
+            }
+            for _ in 0..1 + u8::from(self.stage.context().conditions.repeats_setup()) {
+                let clients: Vec<_> =
+                    table.iter().map(|client| Client::start(self, client, nodes, None)).collect();
+                self.phases.setup_finishes(&clients::started(&clients)).await;
+            }
+        }
+    }
+
+    fn early_faults(&self, nodes: &[Rc<Node>]) -> Option<EarlyFaults> {
+        let storm = self.setup.storm.as_ref().filter(|_| allows_early_faults(self.setup))?;
+        let weather = storm.weather(Default::default());
+        let targets = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.member.is_job);
+        let early = EarlyFaults { weather, servers: targets.map(|node| node.id).collect() };
+        self.stage.context().faults.draws_early_faults(weather).then_some(early)
+    }
+
+    /// Runs the clients of one table during faults, and those that fail once more without. If that fails too, the run
+    /// is inconclusive, and the harness repeats the seed without early faults.
+    async fn set_up_despite_faults(
+        self: &Rc<Self>,
+        table: &[&'static Member],
+        nodes: &[Rc<Node>],
+        servers: &[Rc<dyn Server>],
+        early: &EarlyFaults,
+    ) {
+        let attempt = self.attempt_setup(table, nodes);
+        let failed = self.stage.context().faults.strike_during(attempt, early.weather, &early.servers).await;
+        self.phases.wait_until_ready(servers, READY).await;
+        if !self.attempt_setup(&failed, nodes).await.is_empty() {
+            self.stage.inconclusive("faults have interrupted a setup that cannot be repeated").await;
+        }
+    }
+
+    /// Runs setup clients that may fail, and returns those that have.
+    async fn attempt_setup(
+        self: &Rc<Self>,
+        table: &[&'static Member],
+        nodes: &[Rc<Node>],
+    ) -> Vec<&'static Member> {
+        let clients: Vec<_> = table.iter().map(|client| Client::start_attempt(self, client, nodes)).collect();
+        _ = timeout(self.setup.deadline, join_all(clients.iter().map(|client| client.started.end.clone())))
+            .await;
+        clients.iter().for_each(|client| client.stop(self.world));
+        clients.iter().filter(|client| !client.has_succeeded.get()).map(|client| client.member).collect()
+    }
+}

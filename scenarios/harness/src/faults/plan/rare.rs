@@ -1,0 +1,53 @@
+//! Plans a storm that lets state build up, and then strikes once or twice. Frequent restarts would flush that state
+//! before a log rotates, a table is compacted or a timer fires.
+
+use super::timeline::{TimedFault, Timeline};
+use super::{PlanInputs, StormPlan, StormTimes, administration, pick_kind};
+use crate::faults::step::{Fault, FaultTargets, ServerOrder};
+use crate::support::{RandomStream, SmallRng};
+use crate::weather::{FaultPlan, Kind, draw_duration};
+
+/// The faults that such a storm prefers. Repeating a kind makes it more likely.
+const KINDS: &[Kind] = {
+    use Kind::*;
+    &[Crashes, Crashes, PowerLosses, PowerLosses, Restarts, FullDisks, WriteErrors, SyncErrors, Partitions]
+};
+
+impl StormPlan {
+    pub(crate) fn with_rare_faults(context: &PlanInputs<'_>) -> Self {
+        let PlanInputs { world, weather, topology, .. } = context;
+        let rng = &mut SmallRng(RandomStream::Weather("strategy").open(*world).next_u64());
+        let storm =
+            draw_duration(RandomStream::Weather("length").open(*world), weather.lasts.0, weather.lasts.1);
+        let mut faults = Vec::new();
+        let mut at = storm / 100 * (50 + rng.below(40) as u32);
+        // The first fault is one that the servers are sure to notice.
+        let first = rng.pick(&weather.allowed(KINDS));
+        let second = if rng.percent(50) { pick_kind(weather, rng, KINDS) } else { None };
+        for kind in first.or_else(|| pick_kind(weather, rng, KINDS)).into_iter().chain(second) {
+            // A fault of the disk must last until the server uses it.
+            let lasts =
+                if kind.restarts() { rng.duration(storm / 20, 5) } else { rng.duration(storm / 8, 2) };
+            let count = if kind.restarts() && rng.percent(50) { weather.max_down } else { 1 };
+            let roles = ServerOrder::new(rng.below(u64::MAX), rng.percent(60));
+            let targets = FaultTargets::ranks(roles, 0..count.min(topology.servers.len()));
+            faults.push(TimedFault::new(at, Fault::new(kind, targets, lasts, rng.below(u64::MAX))));
+            at += lasts + rng.duration(storm / 10, 5);
+        }
+        let mut planners = vec![Timeline::boxed(faults)];
+        // Actions build up state too, so they run, but no fault interrupts them.
+        let others = Kind::all().filter(|kind| !matches!(kind, Kind::Commands | Kind::Membership));
+        let only_actions =
+            PlanInputs { weather: others.fold(*weather, |left, kind| left.without(kind)), ..*context };
+        planners.extend(administration::draw(
+            &only_actions,
+            StormTimes { onset: at, scale: storm, storm },
+            rng,
+        ));
+        let mut drawn = FaultPlan::calm(storm);
+        context.adapt_rates(&mut drawn.rates);
+        let mut plan = Self::of(drawn, planners);
+        plan.script.strategies.push("rare".into());
+        plan
+    }
+}

@@ -1,0 +1,117 @@
+//! Draws the conditions of a seed from the table in `weather/conditions.rs`. A dimension is drawn when a part of the
+//! run first asks for it, so one that cannot affect a test is neither reported nor counted.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use stormglass_sim::World;
+
+use super::settings::place_in_round;
+use super::{RunEvidence, RunSetup};
+use crate::outcome::{RunPass, SettingRules};
+use crate::support::RandomStream;
+use crate::weather::conditions::{Condition, Dimension, ROUND};
+
+/// The conditions of one run. Each dimension has one value for the whole run.
+pub struct SeedConditions {
+    world: World,
+    setup: Rc<RunSetup>,
+    evidence: Rc<RunEvidence>,
+    /// The values that the test has chosen itself.
+    fixed: RefCell<BTreeMap<Dimension, Condition>>,
+    drawn: RefCell<BTreeMap<Dimension, Condition>>,
+}
+
+/// What a dimension's draw depends on, besides the seed.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ConditionInputs {
+    pub(crate) has_single_server: bool,
+    /// A value that contradicts one of the test's settings. Its seeds get the plain value instead.
+    pub(crate) excluded: Option<Condition>,
+}
+
+/// Returns the value that the options of a run demand, or else the one that the table gives to its seed.
+pub(crate) fn planned_condition(dimension: Dimension, seed: u64, rules: &SettingRules) -> Condition {
+    demanded(dimension, rules).and_then(Result::ok).unwrap_or_else(|| assigned(dimension, seed, false))
+}
+
+fn demanded(dimension: Dimension, rules: &SettingRules) -> Option<Result<Condition, String>> {
+    let name = dimension.setting();
+    let value = rules.kept.get(&name).or(rules.pinned.get(&name))?;
+    Some(Condition::named(dimension.name(), value))
+}
+
+fn assigned(dimension: Dimension, seed: u64, has_single_server: bool) -> Condition {
+    dimension.at(place_in_round(&dimension.setting(), seed, ROUND), has_single_server)
+}
+
+impl SeedConditions {
+    pub(super) fn new(world: World, setup: Rc<RunSetup>, evidence: Rc<RunEvidence>) -> Self {
+        Self { world, setup, evidence, fixed: RefCell::default(), drawn: RefCell::default() }
+    }
+
+    /// Gives every seed this value.
+    pub fn fix(&self, condition: Condition) {
+        self.fixed.borrow_mut().insert(condition.dimension(), condition);
+    }
+
+    /// Returns whether seeds draw conditions. A rehearsal has the plain ones, so that it can serve all seeds.
+    pub(crate) fn are_drawn(&self) -> bool {
+        self.setup.story.edition.draws_conditions && !matches!(self.setup.pass, RunPass::Rehearsal { .. })
+    }
+
+    /// Returns the value that the user has chosen for a dimension, if there is one.
+    pub(crate) fn chosen(&self, dimension: Dimension) -> Option<Condition> {
+        match demanded(dimension, &self.setup.options.settings) {
+            Some(Ok(condition)) => Some(condition),
+            Some(Err(why)) => {
+                self.evidence.end_broken("a pinned value is one of the story's", format!("--setting: {why}"));
+                None
+            }
+            None => self.fixed.borrow().get(&dimension).copied(),
+        }
+    }
+
+    /// Returns the value of a dimension in this run, and draws it first if necessary.
+    pub(crate) fn draw(&self, dimension: Dimension, inputs: ConditionInputs) -> Condition {
+        let values = dimension.values();
+        if !self.are_drawn() {
+            return values[0];
+        }
+        if let Some(drawn) = self.drawn.borrow().get(&dimension) {
+            return *drawn;
+        }
+        let condition = self.chosen(dimension).unwrap_or_else(|| {
+            let assigned = assigned(dimension, self.setup.random.get().seed, inputs.has_single_server);
+            let index =
+                values.iter().position(|value| *value == assigned && Some(assigned) != inputs.excluded);
+            // This is a decision, so that `shrink` can replace the value by the plain one.
+            let stream = RandomStream::Setting(&dimension.setting()).open(self.world);
+            let drawn = values[stream.preset_below(values.len() as u64, index.unwrap_or(0) as u64) as usize];
+            if Some(drawn) == inputs.excluded { values[0] } else { drawn }
+        });
+        self.replace(condition);
+        condition
+    }
+
+    /// Records that the run has this value after all, because the drawn one would cost too much.
+    pub(crate) fn replace(&self, condition: Condition) {
+        self.drawn.borrow_mut().insert(condition.dimension(), condition);
+    }
+
+    /// Returns whether the run has drawn this value.
+    pub(crate) fn has(&self, condition: Condition) -> bool {
+        self.drawn.borrow().get(&condition.dimension()) == Some(&condition)
+    }
+
+    pub(crate) fn all(&self) -> Vec<Condition> {
+        self.drawn.borrow().values().copied().collect()
+    }
+
+    /// Returns whether this run is a rehearsal that shows whether the setup can be repeated.
+    pub fn repeats_setup(&self) -> bool {
+        let is_kept = self.setup.options.settings.kept.contains_key(&Dimension::Start.setting());
+        is_kept && matches!(self.setup.pass, RunPass::Rehearsal { .. })
+    }
+}

@@ -1,0 +1,74 @@
+//! Injects faults while a cluster forms. They come before the storm, one at a time, and have no script.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::future::{Either, select};
+use stormglass_sim::NodeId;
+use stormglass_sim::time::sleep;
+
+use super::FaultControl;
+use crate::story::context::ConditionInputs;
+use crate::support::{RandomStream, SmallRng, happens};
+use crate::weather::conditions::{Condition, Dimension};
+use crate::weather::{Kind, Strike, Target, Weather};
+
+/// The faults to choose from. Repeating a kind makes it more likely.
+const KINDS: &[Kind] = {
+    use Kind::*;
+    &[Crashes, Crashes, Crashes, PowerLosses, Partitions, Pauses]
+};
+
+/// The most faults during one step of the start, so that the step ends at last.
+const MAX_FAULTS: usize = 8;
+
+/// The longest time between two faults. Most are far shorter, since a cluster may form in milliseconds.
+const MAX_GAP: Duration = Duration::from_secs(1);
+
+const MAX_DURATION: Duration = Duration::from_millis(500);
+
+impl FaultControl {
+    /// Draws whether faults begin while the cluster forms. They cannot if the run shares its start with other seeds.
+    pub fn draws_early_faults(&self, weather: Weather) -> bool {
+        let is_possible = !weather.in_edition(self.setup.story.edition).allowed(KINDS).is_empty();
+        if !is_possible || !self.conditions.are_drawn() {
+            return false;
+        }
+        if self.setup.shares_start.get() {
+            self.conditions.replace(Condition::FormedCluster);
+        }
+        self.conditions.draw(Dimension::Start, ConditionInputs::default()) == Condition::FormingCluster
+    }
+
+    /// Injects faults until `step` of the cluster's start ends. Returns when the last of them has ended too.
+    pub async fn strike_during<T>(
+        &self,
+        step: impl Future<Output = T>,
+        weather: Weather,
+        servers: &[NodeId],
+    ) -> T {
+        let kinds = weather.in_edition(self.setup.story.edition).allowed(KINDS);
+        let rng = &mut SmallRng(RandomStream::Weather("forming").open(self.world).next_u64());
+        // Some seeds strike in the first milliseconds, and others spread their faults over seconds.
+        let max_gap = rng.duration(MAX_GAP, 4);
+        let mut step = pin!(step);
+        for _ in 0..MAX_FAULTS {
+            if let Either::Left((value, _)) = select(&mut step, pin!(sleep(rng.duration(max_gap, 3)))).await {
+                return value;
+            }
+            let lasts = rng.duration(MAX_DURATION, 6);
+            let Some((kind, server)) = rng.pick(&kinds).zip(rng.pick(servers)) else { break };
+            if !self.world.is_up(server) || !happens(self.world, kind.name()) {
+                continue;
+            }
+            let strike = Strike::new(kind, Duration::ZERO, lasts, [Target::Node(server)]);
+            if let Either::Left((value, fault)) =
+                select(&mut step, pin!(self.strike_now(vec![strike], servers))).await
+            {
+                fault.await;
+                return value;
+            }
+        }
+        step.await
+    }
+}
