@@ -37,8 +37,8 @@ async fn client(server: u64, op: KvOp) -> Result<Option<String>, OpError> {
     Ok((!value.is_empty()).then(|| value.to_owned()))
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story(edition = 3)]
 #[should_panic(expected = "NOT LINEARIZABLE")]
 async fn no_write_is_lost(stage: Stage) {
-    stage.cluster().strict().processes("n", 1, server).run(Workload::kv().distinctive_values(), client).await;
+    stage.cluster().processes("n", 1, server).run(Workload::kv(), client).await;
 }

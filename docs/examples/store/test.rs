@@ -14,22 +14,22 @@ async fn client(server: u64, op: KvOp) -> Result<Option<String>, OpError> {
     }
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story(edition = 3)]
 #[ignore = "another test runs it"]
 async fn clients_see_one_copy(stage: Stage) {
-    let cluster = stage.cluster().strict().processes("n", 3, store::serve);
-    cluster.run(Workload::kv().distinctive_values(), client).await;
+    let cluster = stage.cluster().processes("n", 3, store::serve);
+    cluster.run(Workload::kv(), client).await;
 }
 
 use stormglass::Weather;
 use stormglass::cluster::Invariant;
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story(edition = 3)]
 #[ignore = "another test runs it"]
 async fn servers_apply_one_log(stage: Stage) {
     let same_entries = Invariant::one(r"applies entry (?<index>\d+): (?<entry>.*)", "entry").per(["index"]);
-    let cluster = stage.cluster().strict().processes("n", 3, store::serve).invariant(same_entries);
+    let cluster = stage.cluster().processes("n", 3, store::serve).invariant(same_entries);
     let weather = Weather::default().pauses().max_down(3);
     let cluster = cluster.weather(weather).clients(stage.setting("clients", [3, 6]));
-    cluster.run(Workload::kv().distinctive_values(), client).await;
+    cluster.run(Workload::kv(), client).await;
 }

@@ -24,7 +24,6 @@
 //! async fn no_write_is_lost(stage: Stage) {
 //!     stage
 //!         .cluster()
-//!         .strict()
 //!         .embedded("n", 1, async |_| Ok(Engine::open("data")?))
 //!         .close(async |db| Ok(db.close().await?))
 //!         .action("compact", async |db| Ok(db.compact()?))
@@ -63,8 +62,8 @@ pub use stormglass_checker as checker;
 /// to finish. A failure is reduced, explained in an HTML report, and kept in a file that later tests run first. The environment variable
 /// `STORMGLASS_SEED` makes the test run one seed only.
 ///
-/// Settings are its arguments, as in `story(edition = 2, seeds = 500)`. The manual lists them in
-/// `docs/guides/stories.md`. New tests should set [`edition = 2`](Story::edition).
+/// Settings are its arguments, as in `story(edition = 3, seeds = 500)`. The manual lists them in
+/// `docs/guides/stories.md`. New tests should set [`edition = 3`](Story::edition).
 ///
 /// Each seed runs in another process, so the function cannot change the memory of the test. With `#[should_panic]` a failure is
 /// neither reduced nor kept.

@@ -10,6 +10,7 @@ mod cluster_sabotage;
 mod cluster_workloads;
 mod clusters;
 mod commands;
+mod conditions;
 mod editions;
 mod failing;
 mod failures;

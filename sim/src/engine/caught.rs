@@ -35,11 +35,20 @@ pub(crate) struct Caught {
     /// Panics whose message contains one of these strings are expected, and are ignored.
     pub(crate) supervised: Vec<&'static str>,
     pub(crate) panics: Vec<CaughtPanic>,
+    /// Whether a node may panic after a disk error, as it may exit.
+    pub(crate) allows_disk_errors: bool,
+    /// The panics that a disk error has excused.
+    pub(crate) excused: Vec<CaughtPanic>,
 }
 
 impl Caught {
-    pub(crate) const NONE: Caught =
-        Caught { are_findings: false, supervised: Vec::new(), panics: Vec::new() };
+    pub(crate) const NONE: Caught = Caught {
+        are_findings: false,
+        supervised: Vec::new(),
+        panics: Vec::new(),
+        allows_disk_errors: false,
+        excused: Vec::new(),
+    };
 
     fn is_supervised(&self, message: &str) -> bool {
         self.supervised.iter().any(|text| message.contains(text))
@@ -59,19 +68,20 @@ pub(crate) fn record(note: &Note) {
         // because such a panic is always reported anyway.
         let Ok(mut world) = context.world.try_borrow_mut() else { return };
         let at = Duration::from_nanos(world.now);
+        let (node, is_excused) = (context.node.get(), world.excuses_panic(context.node.get()));
         let caught = &mut world.caught;
         let message = format!("{} ({})", note.message, note.location);
         // Ignore panics in a crashed node's destructors, which would not run on a real machine.
         if context.fenced.get() || caught.is_supervised(&message) || caught.panics.len() >= MAX_PANICS {
             return;
         }
-        caught.panics.push(CaughtPanic {
-            node: context.node.get(),
-            message,
-            place: Some(note.location.clone()),
-            at,
-            backtrace: Some(note.backtrace.clone()),
-        });
+        let place = Some(note.location.clone());
+        let panic = CaughtPanic { node, message, place, at, backtrace: Some(note.backtrace.clone()) };
+        if is_excused {
+            caught.excused.push(panic);
+            return caught.excused.truncate(MAX_PANICS);
+        }
+        caught.panics.push(panic);
         if caught.are_findings {
             context.stop.set(true);
         }
@@ -79,10 +89,19 @@ pub(crate) fn record(note: &Note) {
 }
 
 impl WorldState {
+    /// Returns whether a panic of this node is no finding, because an operation of its disk has failed since its start.
+    pub(crate) fn excuses_panic(&self, node: NodeId) -> bool {
+        self.caught.allows_disk_errors
+            && self.nodes.get(node.index()).is_some_and(|state| state.observed.had_disk_fault)
+    }
+
     /// Records what a panicking thread prints in a program that has replaced the panic hook. That
     /// output is the only sign of the panic, and may come in several writes.
     #[cold]
     pub(crate) fn record_panic_output(&mut self, node: NodeId, bytes: &[u8]) {
+        if self.excuses_panic(node) {
+            return;
+        }
         let at = Duration::from_nanos(self.now);
         let message = String::from_utf8_lossy(bytes).into_owned();
         let caught = &mut self.caught;

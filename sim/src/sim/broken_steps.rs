@@ -26,7 +26,7 @@ pub(super) fn died(context: &ThreadContext, key: TaskKey, node: NodeId, task: Pi
     }
 }
 
-/// Handles a panic in user code: a crash of the node by `node::abort`, or a finding.
+/// Handles a panic in user code: a crash of the node by `node::abort` or after a disk error, or else a finding.
 #[cold]
 pub(super) fn panicked(context: &ThreadContext, payload: Box<dyn Any + Send>) {
     guard::leave();
@@ -35,11 +35,13 @@ pub(super) fn panicked(context: &ThreadContext, payload: Box<dyn Any + Send>) {
         report::never_yields();
     }
     let (node, key) = (context.node.get(), context.task.get());
-    if payload.is::<NodeAborts>() || payload.is::<NeverYields>() {
+    let aborts = payload.is::<NodeAborts>()
+        || !payload.is::<NeverYields>() && context.world.borrow().excuses_panic(node);
+    if aborts || payload.is::<NeverYields>() {
         let removed = context.executor.borrow_mut().remove(key);
         executor::dispose(node, removed);
         context.fenced.set(false);
-        if payload.is::<NodeAborts>() {
+        if aborts {
             lifecycle::stop(node, StopKind::Crash);
         }
         return;

@@ -135,6 +135,18 @@ impl Sim {
         with_world(|world| world.caught = Caught { are_findings, supervised, ..Caught::NONE });
     }
 
+    /// Lets a node panic after a disk error. If nothing catches the panic, the node stops. Call it after `watch_panics`.
+    #[doc(hidden)]
+    pub fn excuse_panics_after_disk_errors(&mut self) {
+        with_world(|world| world.caught.allows_disk_errors = true);
+    }
+
+    /// Returns the panics that disk errors have excused, up to a fixed limit.
+    #[doc(hidden)]
+    pub fn excused_panics(&self) -> Vec<CaughtPanic> {
+        with_world(|world| world.caught.excused.clone())
+    }
+
     /// Returns the panics that the program caught, up to a fixed limit. Excludes those that became
     /// findings or matched a `supervised` text given to `watch_panics`.
     #[doc(hidden)]

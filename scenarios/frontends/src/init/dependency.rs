@@ -57,7 +57,6 @@ impl Dependency {
         };
         application.nodes += &format!("\n{table}");
         application.names.push(name.to_owned());
-        application.has_actions = true;
         Ok(())
     }
 }

@@ -82,8 +82,6 @@ struct Application {
     host: String,
     port: Option<u16>,
     mocks: Vec<String>,
-    /// Whether a node has `commands`.
-    has_actions: bool,
     /// Whether nodes may depend on each other for their data, and so must not be down together.
     may_have_replicas: bool,
     /// The shell command that builds the application.
@@ -158,9 +156,9 @@ impl Application {
             let run = toml_list([&without_wrapper(starter.interpreter), starter.file, role]);
             format!("[[client]]\nname = \"{name}\"\nrun = {run}")
         };
-        let actions = if self.has_actions { r#", "commands""# } else { "" };
         format!(
-            r#"application = {}  # Your own servers. Most seeds strike only what they depend on.
+            r#"edition = 3
+application = {}  # Your own servers. Most seeds strike only what they depend on.
 deadline = "5m"  # The audit waits four minutes of virtual time for missing work.
 
 {}
@@ -174,14 +172,10 @@ phase = "final"
 stdin-from = "{}"  # It reads the ids that the workload has printed.
 
 [faults]
-kinds = ["links", "partitions", "crashes", "power-losses", "pauses", "resets", "slow-nodes"{actions}]
 max-down = {}  # Nodes that may be down at once. Allow all, unless replicas keep data only in memory.
 storm = "20s"  # Virtual time with faults. Some seeds have one longer outage instead.
 recovery = "5s"  # The time before the audit. Raise it if work may be late after a fault.
 exempt = {}  # List the mocks of external services, which must not lose their state.
-
-[check]
-strict = true  # Fail on what is otherwise a warning, such as a service that takes no part.
 "#,
             toml_list(&self.own),
             self.nodes,

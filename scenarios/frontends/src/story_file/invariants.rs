@@ -6,7 +6,8 @@ use stormglass_harness::cluster::Invariant;
 use stormglass_harness::internal::cluster::{CompiledInvariant, InvariantError};
 
 use super::member::value;
-use super::schema::{InvariantTable, StoryFileError, forbid, unknown_name};
+use super::messages::unknown_name;
+use super::schema::{InvariantTable, StoryFileError, forbid};
 
 pub(super) fn parse(table: &InvariantTable) -> Result<CompiledInvariant, StoryFileError> {
     let line = table.line.get_ref();

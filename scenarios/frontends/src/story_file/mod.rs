@@ -12,6 +12,7 @@ mod invariants;
 mod member;
 mod membership;
 mod mentions;
+mod messages;
 mod operations;
 mod placeholders;
 mod record;

@@ -9,8 +9,9 @@ use stormglass_harness::Stage;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::messages::unknown_name;
 use super::placeholders::{Host, fill};
-use super::schema::{StoryFileError, unknown_name};
+use super::schema::StoryFileError;
 
 const OPENING: &str = "{setting ";
 

@@ -22,7 +22,7 @@ use super::operations::weights::Weights;
 use super::operations::workload_of;
 use super::placeholders::Host;
 use super::replicas::Replicas;
-use super::schema::{self, File, Group, StoryFileError, forbid};
+use super::schema::{File, Group, StoryFileError, forbid};
 use super::settings::{Settings, Sizes};
 use super::templates::Templates;
 
@@ -99,25 +99,7 @@ impl Setup {
 
     fn new(name: &str, text: &[u8], file: &File, folder: &Path) -> Result<Setup, StoryFileError> {
         refuse_host_command(file, text, folder)?;
-        forbid(
-            file.invariant.first().filter(|_| file.node.is_empty()).map(|it| &it.line),
-            "an invariant reads the logs of nodes, and the story has no [[node]]",
-        )?;
-        let mut names = BTreeSet::new();
-        for group in file.node.iter().chain(&file.client) {
-            validate(group)?;
-            if let Some(host) = hosts(group).find(|host| !names.insert(host.name.to_lowercase())) {
-                return Err(StoryFileError::at(
-                    &group.name,
-                    format!("two nodes or clients are called `{}`", host.name),
-                ));
-            }
-        }
-        file.node.iter().try_for_each(validate_node)?;
-        validate_membership(&file.node)?;
-        file.node.iter().try_for_each(|node| validate_failover(node, &mut names))?;
-        file.client.iter().try_for_each(validate_client)?;
-        file.client.iter().try_for_each(|client| validate_input(client, &file.client))?;
+        validate_tables(file)?;
         let known: Vec<Host> = file.node.iter().flat_map(hosts).collect();
         let members = |table: &str, groups: &[Group]| -> Result<Vec<Member>, StoryFileError> {
             let member = |group: &Group, host| {
@@ -170,6 +152,29 @@ impl Setup {
             storm,
         })
     }
+}
+
+/// Checks that the tables of nodes and clients go together.
+fn validate_tables(file: &File) -> Result<(), StoryFileError> {
+    forbid(
+        file.invariant.first().filter(|_| file.node.is_empty()).map(|it| &it.line),
+        "an invariant reads the logs of nodes, and the story has no [[node]]",
+    )?;
+    let mut names = BTreeSet::new();
+    for group in file.node.iter().chain(&file.client) {
+        validate(group)?;
+        if let Some(host) = hosts(group).find(|host| !names.insert(host.name.to_lowercase())) {
+            return Err(StoryFileError::at(
+                &group.name,
+                format!("two nodes or clients are called `{}`", host.name),
+            ));
+        }
+    }
+    file.node.iter().try_for_each(validate_node)?;
+    validate_membership(&file.node)?;
+    file.node.iter().try_for_each(|node| validate_failover(node, &mut names))?;
+    file.client.iter().try_for_each(validate_client)?;
+    file.client.iter().try_for_each(|client| validate_input(client, &file.client))
 }
 
 fn parsed(
@@ -247,7 +252,7 @@ pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Sto
         if !CheckTable::KEYS.contains(&key.as_str()) {
             return Err(StoryFileError::at(
                 given,
-                schema::unknown_name("key", key, &[&CheckTable::KEYS[..], &STORY_KEYS].concat()),
+                super::messages::unknown_name("key", key, &[&CheckTable::KEYS[..], &STORY_KEYS].concat()),
             ));
         }
         options.set(key, &text_of(given.get_ref())).map_err(|why| StoryFileError::at(given, why))?;

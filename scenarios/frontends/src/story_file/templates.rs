@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use toml::Spanned;
 
 use super::member::{Announces, Command, Member};
-use super::schema::{File, Phase, StoryFileError, unknown_name};
+use super::messages::unknown_name;
+use super::schema::{File, Phase, StoryFileError};
 use crate::base::Base;
 
 pub(super) const FOLDER: &str = "/opt/antithesis/test/v1";

@@ -220,6 +220,7 @@ fn perform(
     if let Some(stage) = stage {
         stage.context().record_programs(sim.caught_panics());
     }
+    let excused_panics = context.describe_excused_panics(sim.excused_panics());
     let is_stalled = evidence.ended_by() == Some(Verdict::Liveness);
     let executables = sim.executables();
     context.evidence.note_executed(&executables.usage);
@@ -254,6 +255,7 @@ fn perform(
     });
     let tested = &mut conclusion.tested;
     tested.exercised = exercised;
+    tested.exits.extend(excused_panics.into_iter().map(|text| (text, 1)));
     tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect_by_insert();
     tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
     tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));

@@ -25,6 +25,9 @@ impl StoryRules {
     pub(crate) fn configure(&self, sim: &mut Sim) {
         // The first argument says whether a panic fails the run even if the program catches it.
         sim.watch_panics(self.edition.fails_on_errors, self.supervised_panics.clone());
+        if self.edition.has_all_faults {
+            sim.excuse_panics_after_disk_errors();
+        }
         if self.edition.has_realistic_defaults {
             sim.set_file_system(FileSystem::Ext4);
             sim.main_runtime(tokio::runtime::Builder::new_multi_thread);

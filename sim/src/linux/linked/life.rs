@@ -197,7 +197,9 @@ pub(super) fn end_by_panic(payload: Box<dyn Any + Send>) -> ! {
     let node = CONTEXT.with(|context| context.node.get());
     if payload.is::<NeverYields>() {
         report::never_yields();
-    } else if !payload.is::<NodeAborts>() {
+    } else if !payload.is::<NodeAborts>()
+        && !CONTEXT.with(|context| context.world.borrow().excuses_panic(node))
+    {
         let message = panics::message(&*payload);
         let (place, backtrace) = note
             .map_or((String::new(), None), |note| (format!(" ({})", note.location), Some(note.backtrace)));

@@ -11,7 +11,7 @@ use stormglass_harness::internal::verdict::{
     Expectation, MissingEvidence, Process, ProcessEnd, ProcessKind, ProcessLog,
 };
 use stormglass_sim::process::{Exit, Job, Program, Stream};
-use stormglass_sim::{World, task};
+use stormglass_sim::{NodeId, World, task};
 
 use super::Run;
 use super::adapter::{Adapter, Workload};
@@ -89,18 +89,7 @@ impl Client {
             Process::new(&member.host.name, &member.host.group, ProcessKind::Client, expectation),
         );
         server.inspect(|server| log.runs_on(*server));
-        let input = member
-            .stdin_from
-            .as_deref()
-            .map(|name| run.outputs.borrow().get(name).cloned().unwrap_or_default());
-        if let Some(source) =
-            member.stdin_from.clone().filter(|_| input.iter().flatten().all(u8::is_ascii_whitespace))
-        {
-            run.stage
-                .context()
-                .evidence
-                .add_gap(MissingEvidence::EmptyInput { name: member.host.group.clone(), source });
-        }
+        let input = input_of(run, member);
         let (run, stopped, succeeded) = (run.clone(), was_stopped.clone(), has_succeeded.clone());
         let program = output::on_end(program, &log.clone(), move |mut end| {
             succeeded.set(end.exit.is_success());
@@ -121,20 +110,7 @@ impl Client {
                 Client { job: Some(job.clone()), ..client(server, job.wait().map(drop).boxed_local()) }
             }
             None => {
-                let program = if input.is_some() { program.piped_stdin() } else { program };
-                let host = match world.id(&member.host.name) {
-                    // A setup client runs again.
-                    Some(host) => {
-                        world.replace_program(host, program);
-                        world.restart(host);
-                        host
-                    }
-                    None => world.exec(&member.host.name, program),
-                };
-                if let Some(input) = input {
-                    world.write_stdin(host, input);
-                    world.close_stdin(host);
-                }
+                let host = start_host(world, &member.host.name, program, input);
                 client(host, world.wait(host).map(drop).boxed_local())
             }
         };
@@ -150,6 +126,37 @@ impl Client {
             None => world.stop(self.started.host),
         }
     }
+}
+
+/// Returns what the client that `stdin-from` names has printed.
+fn input_of(run: &Run, member: &Member) -> Option<Vec<u8>> {
+    let source = member.stdin_from.clone()?;
+    let input = run.outputs.borrow().get(source.as_str()).cloned().unwrap_or_default();
+    if input.iter().all(u8::is_ascii_whitespace) {
+        run.stage
+            .context()
+            .evidence
+            .add_gap(MissingEvidence::EmptyInput { name: member.host.group.clone(), source });
+    }
+    Some(input)
+}
+
+/// Starts a program on a node of its own. That node exists already if a setup client runs again.
+fn start_host(world: World, name: &str, program: Program, input: Option<Vec<u8>>) -> NodeId {
+    let program = if input.is_some() { program.piped_stdin() } else { program };
+    let host = match world.id(name) {
+        Some(host) => {
+            world.replace_program(host, program);
+            world.restart(host);
+            host
+        }
+        None => world.exec(name, program),
+    };
+    if let Some(input) = input {
+        world.write_stdin(host, input);
+        world.close_stdin(host);
+    }
+    host
 }
 
 /// Builds a client's program, with callbacks that watch its output for operations and skipped

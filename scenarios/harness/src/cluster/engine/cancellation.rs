@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use super::{Adapter, OpEnding};
 use crate::Stage;
+use crate::recovery::OpEnding;
 use crate::support::{SmallRng, span};
 
 /// The percentage of the calls that get such a timeout. About half of them end before it.
@@ -25,23 +25,21 @@ pub(super) struct Cancellation {
 }
 
 impl Cancellation {
-    /// Has the client `name` perform an operation, which it may abandon before its `timeout`. `random` decides.
-    pub(super) async fn perform<A: Adapter>(
+    /// Has the client `name` perform a call, which gets its `timeout` or a shorter one. `random` decides.
+    pub(super) async fn perform(
         &mut self,
         stage: &Stage,
         name: &str,
-        adapter: &mut A,
-        op: &A::Op,
+        call: impl AsyncFnOnce(Duration) -> OpEnding,
         timeout: Duration,
         random: u64,
     ) -> OpEnding {
-        let (world, is_running) = (stage.world(), !adapter.needs_restart());
-        let patience =
-            if is_running { self.patience(stage, random).filter(|it| *it < timeout) } else { None };
+        let (world, patience) =
+            (stage.world(), self.patience(stage, random).filter(|patience| *patience < timeout));
         let called_at = world.now();
-        let ending = adapter.perform(op, patience.unwrap_or(timeout)).await;
+        let ending = call(patience.unwrap_or(timeout)).await;
         let took = world.now() - called_at;
-        if ending.is_answer() && is_running {
+        if ending.is_answer() {
             self.latest = Some(took);
         } else if ending == OpEnding::Unknown && patience.is_some_and(|patience| took >= patience) {
             self.abandoned += 1;

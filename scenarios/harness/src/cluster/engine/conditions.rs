@@ -6,6 +6,7 @@ use std::time::Duration;
 use stormglass_sim::time::sleep;
 
 use super::{ClusterFrontEnd, Participants, Phases};
+use crate::story::context::added_events;
 use crate::support::counted;
 use crate::weather::Kind;
 use crate::weather::conditions::Condition;
@@ -41,12 +42,8 @@ impl Phases {
         }
         if participants.driver.is_some() && self.plan.progress.is_none() && weather.may_stretch {
             let price = self.faults.measure_idle_price().await;
-            let [tenfold, hundredfold] = [Condition::TenfoldTime, Condition::HundredfoldTime]
-                .map(|scale| price.percent_kept(weather.lasts.1, scale));
-            let events = counted(price.events_per_second, "event");
-            let answer = format!(
-                "{events}; time scale 10 keeps {tenfold} % of its seeds, and 100 keeps {hundredfold} %"
-            );
+            let added = added_events(price, weather.lasts.1, Condition::TenfoldTime);
+            let answer = format!("{}, so time scale 10 adds {added} to a seed", counted(price, "event"));
             self.evidence.transcribe("an idle second", &answer, true);
         }
     }

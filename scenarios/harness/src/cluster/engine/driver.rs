@@ -197,8 +197,13 @@ impl Driver {
             let op = adapter.next(random, bias);
             // Shrinking may leave the operation out.
             if self.stage.step_enabled(&step) {
-                let ending =
-                    cancellation.perform(&self.stage, name, adapter, &op, pace.timeout, random).await;
+                // The first call of an adapter that starts again includes that start, and is never abandoned.
+                let ending = if adapter.needs_restart() {
+                    adapter.perform(&op, pace.timeout).await
+                } else {
+                    let call = async |timeout| adapter.perform(&op, timeout).await;
+                    cancellation.perform(&self.stage, name, call, pace.timeout, random).await
+                };
                 was_answered = ending.is_answer();
                 if ending == OpEnding::Unknown {
                     adapter.note_unknown(&op);

@@ -39,6 +39,14 @@ impl RunContext {
         self.evidence.set_final_state(rules.edition.fails_on_errors, nodes, panics, awaits_answer);
     }
 
+    /// Describes the panics that disk errors have excused. Call this before the world is dropped.
+    pub(crate) fn describe_excused_panics(&self, panics: Vec<CaughtPanic>) -> Vec<String> {
+        let describe = |CaughtPanic { node, message, .. }| {
+            format!("{} panicked after an injected disk error: {message:.200}", self.world.name(node))
+        };
+        panics.into_iter().map(describe).collect()
+    }
+
     /// Adds a history to the evidence, when the run is over.
     pub(crate) fn record_history<M: Model>(&self, history: &History<M>) {
         if self.setup.has_front_end {

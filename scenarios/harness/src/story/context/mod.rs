@@ -25,7 +25,7 @@ use self::clients::ClientTracker;
 use self::conditions::SeedConditions;
 pub(crate) use self::conditions::{ConditionInputs, planned_condition};
 pub(crate) use self::evidence::RunEvidence;
-pub(crate) use self::faults::FaultControl;
+pub(crate) use self::faults::{FaultControl, added_events};
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
 use crate::outcome::RunPass;
 use crate::support::versions::{Edition, FormatSwitches};

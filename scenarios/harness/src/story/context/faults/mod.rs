@@ -17,6 +17,7 @@ use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::{NodeId, World};
 
+pub(crate) use self::time_scale::added_events;
 use super::{ClientTracker, RunEvidence, RunSetup, SeedConditions};
 use crate::faults::actions::{Action, Actions, MembershipHooks};
 use crate::faults::administrator::Administrator;

@@ -10,6 +10,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Phase, include_native_nodes};
 
 use super::FaultControl;
+use super::time_scale::WantedScale;
 use crate::faults::inject::Injector;
 use crate::faults::log::SkipReason;
 use crate::faults::plan::ending::{FinalRestart, final_outage};
@@ -55,7 +56,7 @@ impl FaultControl {
                 is_lossy: false,
             };
             self.storm_length.set(Some(weather.lasts.1));
-            let time_factor = self.draw_conditions(&context, dependencies).await;
+            let time_scale = self.draw_conditions(&context, dependencies).await;
             context.is_lossy = self.conditions.has(Condition::LossyNetwork) && weather.has(Kind::Links);
             self.with(|storm| storm.record.enabled.extend(Kind::all().filter(|kind| weather.has(*kind))));
             let plan = self.plan(&context, dependencies);
@@ -64,10 +65,9 @@ impl FaultControl {
             let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&context, first));
             self.with(|storm| storm.final_restart = restart);
             let storm = self.follow(plan, context.topology, Some(&weather));
-            if time_factor > 1 {
-                select(storm, pin!(self.stretch_time(time_factor))).await;
-            } else {
-                storm.await;
+            match time_scale {
+                Some(wanted) => drop(select(storm, pin!(self.stretch_time(wanted))).await),
+                None => storm.await,
             }
             self.storm_length.take();
             // With `minority_stays_down`, the storm ends with one more crash.
@@ -81,11 +81,15 @@ impl FaultControl {
     }
 
     /// Draws the conditions that depend on a storm, except for those that contradict what the test has set. Returns the
-    /// factor of the time scale.
-    async fn draw_conditions(&self, context: &PlanInputs<'_>, dependencies: &[NodeId]) -> u32 {
+    /// time scale, unless it is the plain one.
+    async fn draw_conditions(
+        &self,
+        context: &PlanInputs<'_>,
+        dependencies: &[NodeId],
+    ) -> Option<WantedScale> {
         let PlanInputs { weather, topology, has_workload, checks_progress, .. } = context;
         if !self.conditions.are_drawn() || !weather.has_faults() || topology.servers.is_empty() {
-            return 1;
+            return None;
         }
         let inputs = ConditionInputs { has_single_server: topology.servers.len() == 1, excluded: None };
         // An application has strategies of its own, which decide about the pace and the network.
@@ -100,7 +104,7 @@ impl FaultControl {
         }
         // The check `progress` needs clients that keep trying.
         if *checks_progress {
-            return 1;
+            return None;
         }
         if *has_workload {
             self.conditions.draw(Dimension::Cancellation, inputs);
@@ -108,7 +112,7 @@ impl FaultControl {
         if !(weather.may_stretch && self.has_paced_clients.get())
             && self.conditions.chosen(Dimension::TimeScale).is_none()
         {
-            return 1;
+            return None;
         }
         self.draw_time_scale(weather.lasts.1, inputs).await
     }

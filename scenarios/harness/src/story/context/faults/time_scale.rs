@@ -2,6 +2,7 @@
 //! database that sleeps, and as expensive as a busy one for a cluster with fast heartbeats.
 
 use std::convert::Infallible;
+use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -19,27 +20,25 @@ const BUSY: Duration = Duration::from_secs(1);
 /// The time in which the requests in flight end, before the events of an idle second are counted.
 const SETTLE: Duration = Duration::from_millis(250);
 
-/// The events that the idle periods of a stretched storm may add on average. A server whose start is expensive gets
-/// more, since its seeds cost more anyway.
+/// The events that the idle periods of a stretched storm may add on average: those of this many busy seconds, which is
+/// about half a seed, but at least `MIN_ALLOWANCE`.
+const BUSY_SECONDS: u64 = 10;
 const MIN_ALLOWANCE: u64 = 15_000;
-const STARTS_PER_ALLOWANCE: u64 = 4;
 
 /// No run may exceed the allowance by more than this factor.
 const MAX_EXCESS: u64 = 20;
 
-/// What the idle time of a test costs.
-pub(crate) struct IdlePrice {
-    pub(crate) events_per_second: u64,
-    allowance: u64,
+/// The time scale that a seed has drawn, before its price is considered.
+pub(super) struct WantedScale {
+    scale: Condition,
+    storm: Duration,
+    /// The events of an idle second, or `None` if the user has chosen the scale.
+    price: Option<u64>,
 }
 
-impl IdlePrice {
-    /// Returns how many in a hundred of the seeds that draw this time scale keep it. Expensive ones are rarer in
-    /// proportion, so a long campaign still has some.
-    pub(crate) fn percent_kept(&self, storm: Duration, scale: Condition) -> u64 {
-        let added = self.events_per_second * (storm * (scale.time_factor() - 1)).as_secs();
-        if added > MAX_EXCESS * self.allowance { 0 } else { (100 * self.allowance / added.max(1)).min(100) }
-    }
+/// Returns the events that a time scale adds to a storm, if an idle second has `price` events.
+pub(crate) fn added_events(price: u64, storm: Duration, scale: Condition) -> u64 {
+    price * (storm * (scale.time_factor() - 1)).as_secs()
 }
 
 impl FaultControl {
@@ -52,45 +51,65 @@ impl FaultControl {
         self.has_paced_clients.set(true);
     }
 
-    /// Keeps the clients idle for a moment, and counts the events.
-    pub(crate) async fn measure_idle_price(&self) -> IdlePrice {
-        let (world, idle) = (self.world, self.idle_periods());
-        let allowance = MIN_ALLOWANCE.max(STARTS_PER_ALLOWANCE * world.events());
-        let _period = idle.begin(world);
+    /// Keeps the clients idle for a moment, and returns the events of an idle second.
+    pub(crate) async fn measure_idle_price(&self) -> u64 {
+        let idle = self.idle_periods();
+        let _period = idle.begin(self.world);
+        self.clients.postpone_timeouts(SETTLE + BUSY);
         sleep(SETTLE).await;
-        let before = world.events();
-        sleep(Duration::from_secs(1)).await;
-        IdlePrice { events_per_second: world.events() - before, allowance }
+        self.events_of_next_second().await
     }
 
-    /// Draws the time scale of a storm of this length, and returns its factor.
-    pub(super) async fn draw_time_scale(&self, storm: Duration, inputs: ConditionInputs) -> u32 {
-        let (world, conditions) = (self.world, &self.conditions);
-        let drawn = conditions.draw(Dimension::TimeScale, inputs);
-        if drawn.time_factor() == 1 || conditions.chosen(Dimension::TimeScale).is_some() {
-            return drawn.time_factor();
+    async fn events_of_next_second(&self) -> u64 {
+        let before = self.world.events();
+        sleep(BUSY).await;
+        self.world.events() - before
+    }
+
+    /// Draws the time scale of a storm of this length. Returns `None` for the plain one.
+    pub(super) async fn draw_time_scale(
+        &self,
+        storm: Duration,
+        inputs: ConditionInputs,
+    ) -> Option<WantedScale> {
+        let scale = self.conditions.draw(Dimension::TimeScale, inputs);
+        if scale == Condition::UsualTime {
+            return None;
         }
-        let price = self.measure_idle_price().await;
-        let luck = RandomStream::Weather("idle price").open(world).below(100);
+        let is_chosen = self.conditions.chosen(Dimension::TimeScale).is_some();
+        // The run has this scale only from its first idle period on.
+        self.conditions.replace(Condition::UsualTime);
+        let price = if is_chosen { None } else { Some(self.measure_idle_price().await) };
+        Some(WantedScale { scale, storm, price })
+    }
+
+    /// Returns the largest scale up to the wanted one that this seed can afford. A scale that exceeds the allowance
+    /// becomes rarer in proportion, so that a long campaign still has some seeds with it.
+    fn affordable_scale(&self, wanted: &WantedScale, busy_events: u64) -> Condition {
+        let Some(price) = wanted.price else { return wanted.scale };
+        let allowance = MIN_ALLOWANCE.max(BUSY_SECONDS * busy_events);
+        let percentile = RandomStream::Weather("idle price").open(self.world).below(100);
+        let most = (100 * allowance / (percentile + 1)).min(MAX_EXCESS * allowance);
         let is_affordable = |scale: &Condition| {
-            scale.time_factor() <= drawn.time_factor()
-                && world.now() + storm * scale.time_factor() <= self.setup.time_limit / 2
-                && luck < price.percent_kept(storm, *scale)
+            scale.time_factor() <= wanted.scale.time_factor()
+                && self.world.now() + wanted.storm * scale.time_factor() <= self.setup.time_limit / 2
+                && added_events(price, wanted.storm, *scale) <= most
         };
-        let scale =
-            Dimension::TimeScale.values().into_iter().rfind(is_affordable).unwrap_or(Condition::UsualTime);
-        conditions.replace(scale);
-        scale.time_factor()
+        Dimension::TimeScale.values().into_iter().rfind(is_affordable).unwrap_or(Condition::UsualTime)
     }
 
     /// Alternates between busy and idle periods, until it is dropped.
-    pub(super) async fn stretch_time(&self, factor: u32) -> Infallible {
-        let idle = self.idle_periods();
-        loop {
+    pub(super) async fn stretch_time(&self, wanted: WantedScale) -> Infallible {
+        let scale = self.affordable_scale(&wanted, self.events_of_next_second().await);
+        self.conditions.replace(scale);
+        let (idle, length) = (self.idle_periods(), BUSY * (scale.time_factor() - 1));
+        while !length.is_zero() {
+            let period = idle.begin(self.world);
+            self.clients.postpone_timeouts(length);
+            sleep(length).await;
+            drop(period);
             sleep(BUSY).await;
-            let _period = idle.begin(self.world);
-            self.clients.postpone_timeouts(BUSY * (factor - 1));
-            sleep(BUSY * (factor - 1)).await;
         }
+        pending().await
     }
 }

@@ -1,0 +1,93 @@
+//! Tests edition 3 of story files: its default faults, and the conditions that its seeds draw.
+
+use crate::Test;
+use crate::executables::story;
+use crate::shell::call;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("conditions::a_story_needs_no_list_of_faults", a_story_needs_no_list_of_faults),
+    ("conditions::the_rehearsal_names_the_faults_left_out", the_rehearsal_names_the_faults_left_out),
+    ("conditions::a_wrong_condition_is_named", a_wrong_condition_is_named),
+    ("conditions::faults_strike_during_the_setup", faults_strike_during_the_setup),
+    (
+        "conditions::a_setup_that_cannot_be_repeated_gets_no_faults",
+        a_setup_that_cannot_be_repeated_gets_no_faults,
+    ),
+    ("conditions::a_long_pause_is_no_stall", a_long_pause_is_no_stall),
+];
+
+/// A server that exits at a disk error.
+const SAVER: &str = "edition = 3\n[[node]]\nname = 'db'\nrun = 'sh c.sh'\nready = 'up'\n";
+const SAVES: &str = "echo up; while sleep 0.3; do echo data >>file || exit 1; done";
+
+fn a_story_needs_no_list_of_faults() {
+    let Some(folder) = story(SAVER, SAVES) else { return };
+    let fuzz = call(folder.path(), "fuzz s.toml --from 0 --seeds 24 -v").code(0);
+    fuzz.stdout("after an injected disk error").stdout("graceful stop").stdout("failed runs by fault-pace");
+}
+
+fn the_rehearsal_names_the_faults_left_out() {
+    let kinds =
+        "['crashes', 'links', 'partitions', 'pauses', 'disks', 'resets', 'slow-nodes', 'power-losses']";
+    let Some(folder) = story(&format!("{SAVER}[faults]\nkinds = {kinds}"), SAVES) else { return };
+    call(folder.path(), "rehearse s.toml")
+        .code(0)
+        .stdout("default faults: crash-points, restarts, full-disks");
+}
+
+fn a_wrong_condition_is_named() {
+    for (text, message) in [
+        (
+            format!("{SAVER}[conditions]\nload = 'heavy'"),
+            "s.toml:7: the condition `load` has no value `heavy`",
+        ),
+        (format!("{SAVER}[conditions]\npace = 'rare'"), "but only time-scale, fault-pace"),
+        (SAVER.replace("edition = 3", "conditions.load = 'dense'"), "[conditions] needs `edition = 3`"),
+        (SAVER.replace("= 3", "= 4"), "s.toml:1: there is no edition 4"),
+    ] {
+        let Some(folder) = story(&text, SAVES) else { return };
+        call(folder.path(), "list s.toml").code(64).stderr(message);
+    }
+}
+
+/// The setup runs on the server, and takes a second between its two steps.
+const SET_UP: &str = "edition = 3
+[[node]]
+name = 'db'
+run = 'sh c.sh serve'
+[[client]]
+name = 'create'
+phase = 'setup'
+on = 'db'
+run = 'sh c.sh create'
+[faults]
+kinds = ['crashes']
+storm = '1s'
+";
+
+fn faults_strike_during_the_setup() {
+    let script = "case $1 in
+    serve) if [ -e begun ] && [ ! -e done ]; then echo 'fatal: half a schema' >&2; exit 1; fi; sleep 999 ;;
+    create) : >begun; sleep 1; : >done ;;
+    esac";
+    let Some(folder) = story(SET_UP, script) else { return };
+    let fuzz = |options| call(folder.path(), &format!("fuzz s.toml --from 0 --seeds 12 {options}"));
+    fuzz("").code(1).stdout("half a schema").stdout("conditions: faults begin while the cluster forms");
+    fuzz("--setting conditions.start=formed").code(0);
+}
+
+fn a_setup_that_cannot_be_repeated_gets_no_faults() {
+    let script = "case $1 in serve) sleep 999 ;; create) mkdir schema && sleep 1 ;; esac";
+    let Some(folder) = story(SET_UP, script) else { return };
+    call(folder.path(), "fuzz s.toml --from 0 --seeds 12").code(0).stdout("ok. 12 passed, 0 failed");
+}
+
+fn a_long_pause_is_no_stall() {
+    let toml = "[[node]]\nname = 'db'\nrun = 'sleep 99999'
+        [[client]]\nname = 'c'\nadapter = 'sh c.sh'\nrate = 0.002
+        [faults]\nsequence = [{ at = '100m', kind = 'pauses', nodes = ['db'], for = '10ms' }]
+        [check]\nworkload = 'unique-ids'";
+    let script = r#"while read -r line; do n=$((n + 1)); echo "{\"output\":$n}"; done"#;
+    let Some(folder) = story(toml, script) else { return };
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 3").code(0);
+}

@@ -1,0 +1,273 @@
+//! Tests the conditions of edition 3. Each planted bug needs one of them, and no test aims at its bug.
+#![expect(clippy::disallowed_methods, reason = "an embedded library runs on tokio")]
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde_json::Value;
+use stormglass::cluster::{KvOp, OpError, Workload};
+use stormglass::sim::fs;
+use stormglass::sim::net::UdpSocket;
+use stormglass::sim::time::{sleep, timeout};
+use stormglass::weather::Kind;
+use stormglass::{Stage, Weather, story};
+use tokio::sync::Mutex;
+
+use super::cluster_workloads::SECOND;
+use super::run;
+
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+/// Returns the tally of the first 24 seeds of a story.
+fn campaign(story: &str, options: &[&str]) -> Value {
+    let (folder, story) = (tempfile::tempdir().unwrap(), format!("story/conditions/{story}"));
+    let fuzz = ["stormglass", "fuzz", &story, "--from=0", "--seeds=24", "--jobs=1", "--json=result.json"];
+    let ran = run(folder.path(), &[&fuzz[..], options].concat());
+    let result = std::fs::read(folder.path().join("result.json")).expect(&ran.text);
+    serde_json::from_slice::<Value>(&result).unwrap()["stories"][0].take()
+}
+
+/// Asserts that some seeds find a bug, and that none of them has the plain value of this dimension.
+#[track_caller]
+fn needs(story: &str, bug: &str, dimension: &str, plain: &str) {
+    let tally = campaign(story, &[&format!("--bug={bug}")]);
+    let of_plain = &tally["tested"]["exercised"]["conditions"][dimension][plain];
+    assert!(tally["safety_violated"].as_u64() > Some(0), "{tally}");
+    assert!(of_plain["runs"].as_u64() > Some(0) && of_plain["failed"] == 0, "{tally}");
+}
+
+/// A single server whose data survives every fault, unless it has a bug.
+#[derive(Default)]
+struct Store {
+    map: RefCell<BTreeMap<String, String>>,
+    /// The puts since the latest start.
+    puts: Cell<u64>,
+    has_begun_format: Cell<bool>,
+    is_formatted: Cell<bool>,
+}
+
+impl Store {
+    async fn serve(self: Rc<Self>, stage: Stage) {
+        let has = |bug| stage.bug() == Some(bug);
+        // The recovery skips the oldest journal if there are more than four of 64 puts each.
+        if self.puts.take() > 4 * 64 && has("skips-a-journal") {
+            self.map.take();
+        }
+        if !self.is_formatted.get() {
+            assert!(!(self.has_begun_format.replace(true) && has("formats-once")), "the folder is not empty");
+            sleep(200 * MILLISECOND).await;
+            self.is_formatted.set(true);
+        }
+        sleep(60 * SECOND).await;
+        assert!(!has("timer"), "the cleanup has failed");
+        pending().await
+    }
+
+    async fn call(&self, stage: &Stage, op: KvOp) -> Result<Option<String>, OpError> {
+        let world = stage.world();
+        if !self.is_formatted.get() || !world.is_up(world.id("n1").unwrap()) {
+            return Err(OpError::Refused);
+        }
+        Ok(match op {
+            KvOp::Get { key } => self.map.borrow().get(&key).cloned(),
+            KvOp::Put { key, value } => {
+                self.puts.update(|puts| puts + 1);
+                self.map.borrow_mut().insert(key, value)
+            }
+        })
+    }
+}
+
+async fn test_store(stage: Stage, weather: Weather) {
+    let store = Rc::new(Store::default());
+    let (served, of_server) = (store.clone(), stage.clone());
+    let cluster =
+        stage.cluster().weather(weather).nodes("n", 1, move |_| served.clone().serve(of_server.clone()));
+    cluster.run(Workload::kv(), async move |_, op| store.call(&stage, op).await).await;
+}
+
+#[story(edition = 3, from = 0, seeds = 24, native = true, catches = ["timer", "skips-a-journal", "formats-once"])]
+async fn store(stage: Stage) {
+    test_store(stage, Weather::default()).await;
+}
+
+#[test]
+fn idle_periods_let_a_timer_fire() {
+    needs("store", "timer", "time-scale", "1");
+}
+
+#[test]
+fn a_dense_load_fills_the_journals() {
+    needs("store", "skips-a-journal", "load", "steady");
+}
+
+#[test]
+fn faults_begin_while_the_cluster_forms() {
+    needs("store", "formats-once", "start", "formed");
+}
+
+#[test]
+fn a_failure_names_its_conditions_and_shrinking_removes_the_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let fuzz = "stormglass fuzz story/conditions/store --bug=timer --from=0 --seeds=24 --jobs=1 -v";
+    let ran = run(folder.path(), &fuzz.split(' ').collect::<Vec<_>>());
+    let ran =
+        ran.has(1, &["conditions: idle periods make the storm", "failed runs by time-scale: 1 (0 of 12)"]);
+    let shrunk = run(folder.path(), &["stormglass", "shrink", ran.after("saved as ")]);
+    let conditions = shrunk.text.rsplit_once("conditions: ").expect(&shrunk.text).1.lines().next().unwrap();
+    assert!(conditions.starts_with("idle periods") && !conditions.contains(';'), "{}", shrunk.text);
+}
+
+#[story(edition = 3, from = 0, seeds = 12, native = true)]
+async fn chosen(stage: Stage) {
+    stage.condition("cancellation", "off");
+    stage.condition("start", "formed");
+    test_store(stage, Weather::lasting(3 * SECOND, 3 * SECOND).crashes()).await;
+}
+
+#[test]
+fn what_the_test_has_set_is_binding() {
+    let exercised = campaign("chosen", &[])["tested"]["exercised"].take();
+    let keys = |table: &Value| table.as_object().unwrap().keys().cloned().collect::<Vec<_>>();
+    assert_eq!(keys(&exercised["faults"]), ["crashes"]);
+    assert_eq!(keys(&exercised["conditions"]), ["cancellation", "fault-pace", "load", "start"]);
+    assert_eq!(keys(&exercised["conditions"]["cancellation"]), ["off"]);
+}
+
+#[story(edition = 2, from = 0, seeds = 1, native = true)]
+async fn frozen(stage: Stage) {
+    test_store(stage, Weather::default()).await;
+}
+
+#[test]
+fn an_earlier_edition_gets_no_condition_and_no_new_fault() {
+    let exercised = campaign("frozen", &[])["tested"]["exercised"].take();
+    let faults: Vec<_> = exercised["faults"].as_object().unwrap().keys().collect();
+    assert_eq!(faults, ["crashes", "links", "partitions", "power-losses"]);
+    assert!(exercised["conditions"].is_null(), "{exercised}");
+}
+
+/// A server that is busy while idle makes long storms too expensive.
+#[story(edition = 3, from = 0, seeds = 1, native = true)]
+async fn heartbeats(stage: Stage) {
+    let server =
+        stage.world().node("n1", async || while timeout(MILLISECOND / 2, pending::<()>()).await.is_err() {});
+    let clients = stage.clients(1, 3, async |mut me| while me.next_step().await.is_some() {});
+    stage.storm(Weather::default().without(Kind::Restarts), &[server], &clients).await;
+}
+
+#[test]
+fn a_server_with_fast_heartbeats_is_rarely_idle_for_long() {
+    let scales = campaign("heartbeats", &[])["tested"]["exercised"]["conditions"]["time-scale"].take();
+    assert!(scales["100"].is_null() && scales["1"]["runs"].as_u64() >= Some(20), "{scales}");
+}
+
+/// With the bug, two clients must not begin the same late step within 20 ms.
+#[story(edition = 3, from = 0, seeds = 2, native = true, catches = ["collides"])]
+async fn steps(stage: Stage) {
+    let (world, began) = (stage.world(), RefCell::new(BTreeMap::<u64, Vec<Duration>>::new()));
+    let (server, collides) = (world.node("n1", pending::<()>), stage.bug().is_some());
+    let clients = stage.clients(3, 20, async move |mut me| {
+        while let Some(step) = me.next_step().await {
+            let mut began = began.borrow_mut();
+            let times = began.entry(step.number()).or_default();
+            times.push(world.now());
+            let is_close = times.len() == 3 && times[2] - times[0] < 20 * MILLISECOND;
+            assert!(!(collides && is_close && world.now() > 5 * SECOND), "the clients have collided");
+        }
+    });
+    stage.storm(Weather::default(), &[server], &clients).await;
+}
+
+#[test]
+fn clients_begin_their_steps_in_lockstep() {
+    needs("steps", "collides", "load", "steady");
+}
+
+/// With the bug, a receiver gives up if gaps keep opening: in each second, one of its numbered datagrams is missing.
+#[story(edition = 3, from = 0, seeds = 2, native = true, catches = ["gives-up"])]
+async fn datagrams(stage: Stage) {
+    let (world, gives_up) = (stage.world(), stage.bug().is_some());
+    let receiver = world.node("receiver", move || async move {
+        let (socket, mut seen) = (UdpSocket::bind("0.0.0.0:7000").await?, BTreeSet::new());
+        let mut number = [0];
+        while socket.recv_from(&mut number).await.is_ok() {
+            seen.insert(number[0]);
+            assert!(!(gives_up && number[0] > 190 && seen.len() < 165), "too many datagrams are missing");
+        }
+        std::io::Result::Ok(())
+    });
+    let sender = stage.client("sender", async {
+        let socket = UdpSocket::bind("0.0.0.0:0").await.unwrap();
+        for number in 0..200 {
+            sleep(50 * MILLISECOND).await;
+            _ = socket.send_to(&[number], "receiver:7000").await;
+        }
+    });
+    stage.storm(Weather::lasting(10 * SECOND, 10 * SECOND).links(), &[receiver], &[sender]).await;
+    stage.claim(true, "the receiver keeps running", String::new);
+}
+
+#[test]
+fn a_lossy_network_loses_messages_throughout_the_storm() {
+    let tally = campaign("datagrams", &["--bug=gives-up", "--setting=conditions.network=lossy"]);
+    assert!(tally["safety_violated"].as_u64() >= Some(15), "{tally}");
+}
+
+/// With the bug, a put marks its key as busy across an await, and a cancelled one leaves the mark.
+#[story(edition = 3, from = 0, seeds = 4, catches = ["keeps-mark"])]
+async fn library(stage: Stage) {
+    let keeps_mark = stage.bug().is_some();
+    let cluster = stage.cluster().weather(Weather::lasting(3 * SECOND, 3 * SECOND).with(Kind::Stalls));
+    let open = async |_| Ok(Mutex::new(BTreeMap::<String, Option<String>>::new()));
+    let run = cluster.embedded("n", 1, open).run(Workload::kv(), async move |map, op| {
+        let mut map = map.lock().await;
+        match op {
+            KvOp::Get { key } => Ok(map.get(&key).map(|value| value.clone().expect("the key is not busy"))),
+            KvOp::Put { key, value } => {
+                if keeps_mark {
+                    map.insert(key.clone(), None);
+                }
+                std::fs::write("log", &value)?;
+                tokio::time::sleep(20 * MILLISECOND).await;
+                Ok(map.insert(key, Some(value)).flatten())
+            }
+        }
+    });
+    run.await;
+}
+
+#[test]
+fn an_abandoned_call_of_a_library_is_cancelled() {
+    needs("library", "keeps-mark", "cancellation", "off");
+}
+
+/// The server panics at a disk error, which is as good as exiting. It must be running again after the storm.
+#[story(edition = 3, from = 0, seeds = 24, native = true)]
+async fn a_server_is_restarted_after_a_disk_error(stage: Stage) {
+    let (world, saved_at) = (stage.world(), Rc::new(Cell::new(Duration::ZERO)));
+    let of_server = saved_at.clone();
+    let server = world.node("n1", move || save_forever(world, of_server.clone()));
+    let weather = Weather::lasting(3 * SECOND, 3 * SECOND).with(Kind::WriteErrors).with(Kind::FullDisks);
+    stage.storm(weather, &[server], &[]).await;
+    let calm_at = world.now();
+    sleep(SECOND).await;
+    stage.claim(saved_at.get() > calm_at, "the server saves again", String::new);
+}
+
+async fn save_forever(world: stormglass::sim::World, saved_at: Rc<Cell<Duration>>) {
+    loop {
+        fs::write("state", [0; 1000]).await.unwrap();
+        saved_at.set(world.now());
+        sleep(20 * MILLISECOND).await;
+    }
+}
+
+#[test]
+fn the_panic_after_a_disk_error_is_reported() {
+    let exits = campaign("a_server_is_restarted_after_a_disk_error", &[])["tested"]["exits"].to_string();
+    assert!(exits.contains("n1 panicked after an injected disk error"), "{exits}");
+}
