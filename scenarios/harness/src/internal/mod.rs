@@ -26,6 +26,7 @@ pub use crate::outcome::{
     StoryKind, Symptoms, TestReport, Tested, UNTESTED, names_story_file, without_values,
 };
 pub use crate::report::html::{HistoryPage, HtmlReport, Operation, circle};
+pub use crate::report::junit::{CaseElement, CaseProblem, SuiteProperty, TestCase, junit_xml};
 pub use crate::report::{
     command as command_line, details as failure_details, failure as failure_text,
     headline as failure_headline, remark_lines, title as failure_title, titles as failure_titles,
@@ -43,7 +44,7 @@ pub use crate::support::test_program::TestProgram;
 pub use crate::support::versions::Edition;
 pub use crate::support::{
     CommandError, CommandResult, FileKind, HISTORY_HEADER, LogLevel, LogLine, Stopwatch, bytes, date,
-    duration, os, print_json, print_line, print_note, printable, shell_word, span, wrapped,
+    duration, os, print_json, print_json_text, print_line, print_note, printable, shell_word, span, wrapped,
 };
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 pub use crate::weather::conditions::{Condition as SeedCondition, Dimension};

@@ -1,7 +1,7 @@
-//! The result of a campaign as JUnit XML.
+//! Results as JUnit XML. It has only what the schema of Jenkins' xUnit plugin (`junit-10.xsd`) allows.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::time::Duration;
 
 use anstream::adapter::strip_str;
 
@@ -10,55 +10,92 @@ use super::status::OverallStatus;
 use super::{Overview, StoryOverview};
 use crate::outcome::Verdict;
 
+/// The result of one story or history.
 #[derive(Default)]
-struct TestCase {
-    suite: String,
-    name: String,
-    runs: u64,
-    cpu_ms: u64,
-    properties: BTreeMap<&'static str, String>,
-    problem: Option<CaseProblem>,
-    output: Vec<String>,
+#[doc(hidden)]
+pub struct TestCase {
+    pub suite: String,
+    pub name: String,
+    pub time: Duration,
+    pub problem: Option<CaseProblem>,
+    pub output: Vec<String>,
 }
 
 /// Why a case has not passed.
-struct CaseProblem {
-    /// `failure`, `error` or `skipped`.
-    element: &'static str,
-    message: String,
-    verdict: Verdict,
-    content: String,
+#[doc(hidden)]
+pub struct CaseProblem {
+    pub element: CaseElement,
+    pub kind: String,
+    pub message: String,
+    pub content: String,
+}
+
+/// The XML element of a problem.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum CaseElement {
+    Failure,
+    Error,
+    Skipped,
+}
+
+/// A fact about every suite of a file.
+#[doc(hidden)]
+pub struct SuiteProperty {
+    name: &'static str,
+    value: String,
 }
 
 /// Returns JUnit XML with one suite per system and one case per story.
 pub(crate) fn junit(overview: &Overview<'_>) -> String {
     let result = overview.result;
     let stories = overview.stories.iter().zip(result.cpu_ms_by_story());
-    let mut cases =
-        Vec::from_iter(stories.map(|(story, cpu_ms)| TestCase { cpu_ms, ..story_case(overview, story) }));
+    let timed =
+        |(story, cpu_ms)| TestCase { time: Duration::from_millis(cpu_ms), ..story_case(overview, story) };
+    let mut cases = Vec::from_iter(stories.map(timed));
     let without_runs = |suite: &str, name: &str, element, message| TestCase {
         suite: suite.to_owned(),
         name: name.to_owned(),
-        problem: Some(CaseProblem { element, message, verdict: Verdict::Undecided, content: String::new() }),
+        problem: Some(CaseProblem {
+            element,
+            message,
+            kind: Verdict::Undecided.to_string(),
+            content: String::new(),
+        }),
         ..TestCase::default()
     };
     let obstacles = overview.obstacles().join("; ");
     // An extra case reports a problem of the whole campaign, since all its stories may have passed.
     if result.is_nondeterministic {
-        cases.push(without_runs("campaign", "each seed gives one run", "error", obstacles));
+        cases.push(without_runs("campaign", "each seed gives one run", CaseElement::Error, obstacles));
     } else if result.incomplete.is_some() {
-        cases.push(without_runs("campaign", "the campaign has finished", "error", obstacles));
+        cases.push(without_runs("campaign", "the campaign has finished", CaseElement::Error, obstacles));
     } else if !result.is_complete() {
-        cases.push(without_runs("merge", "every shard has finished", "failure", obstacles));
+        cases.push(without_runs("merge", "every shard has finished", CaseElement::Failure, obstacles));
     }
-    cases.extend(
-        result.corpus_skipped.iter().map(|(file, why)| without_runs("corpus", file, "skipped", why.clone())),
-    );
+    for (file, why) in &result.corpus_skipped {
+        cases.push(without_runs("corpus", file, CaseElement::Skipped, why.clone()));
+    }
+    let mut properties = vec![SuiteProperty { name: "seeds", value: overview.seeds() }];
+    properties.extend(result.plan.shard.map(|it| SuiteProperty { name: "shard", value: it.to_string() }));
+    junit_xml(&cases, &properties)
+}
 
+/// Returns the XML of some cases. Those of one suite must be adjacent.
+pub fn junit_xml(cases: &[TestCase], properties: &[SuiteProperty]) -> String {
     let mut xml = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned();
-    _ = writeln!(xml, "<testsuites name=\"stormglass\" {}>", totals(&cases));
+    _ = writeln!(xml, "<testsuites name=\"stormglass\" {}>", totals(cases));
     for suite in cases.chunk_by(|one, next| one.suite == next.suite) {
-        _ = writeln!(xml, "    <testsuite name=\"{}\" {}>", text(&suite[0].suite), totals(suite));
+        let name = text(&suite[0].suite);
+        let skipped = count(suite, CaseElement::Skipped);
+        _ = writeln!(xml, r#"    <testsuite name="{name}" {} skipped="{skipped}">"#, totals(suite));
+        if !properties.is_empty() {
+            xml.push_str("        <properties>\n");
+            for SuiteProperty { name, value } in properties {
+                _ = writeln!(xml, r#"            <property name="{name}" value="{}"/>"#, text(value));
+            }
+            xml.push_str("        </properties>\n");
+        }
         suite.iter().for_each(|case| case.write(&mut xml));
         xml.push_str("    </testsuite>\n");
     }
@@ -67,21 +104,20 @@ pub(crate) fn junit(overview: &Overview<'_>) -> String {
 
 fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>) -> TestCase {
     let tally = story.tally;
-    let mut properties = BTreeMap::from([("seeds", overview.seeds())]);
-    properties.extend(overview.result.plan.shard.map(|shard| ("shard", shard.to_string())));
-    properties.extend((tally.inconclusive > 0).then(|| ("excused", tally.inconclusive.to_string())));
     let element = match story.status() {
         OverallStatus::Passed | OverallStatus::OnlyKnownFailures => None,
-        OverallStatus::NotRun | OverallStatus::NoTests => Some("skipped"),
-        OverallStatus::Error => Some("error"),
-        OverallStatus::Undecided | OverallStatus::Incomplete | OverallStatus::Failed => Some("failure"),
+        OverallStatus::NotRun | OverallStatus::NoTests => Some(CaseElement::Skipped),
+        OverallStatus::Error => Some(CaseElement::Error),
+        OverallStatus::Undecided | OverallStatus::Incomplete | OverallStatus::Failed => {
+            Some(CaseElement::Failure)
+        }
     };
     let unexpected = || story.failures.iter().filter(|it| !it.is_known());
     let problem = element.map(|element| CaseProblem {
         element,
         message: Vec::from_iter(unexpected().map(|it| it.title.clone()).chain(tally.warnings.clone()))
             .join("; "),
-        verdict: tally.verdict(),
+        kind: tally.verdict().to_string(),
         content: unexpected().map(plain_failure).chain(tally.warnings.clone()).map(|it| it + "\n").collect(),
     });
     // Many CI servers do not show properties.
@@ -91,51 +127,38 @@ fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>) -> TestCase {
     TestCase {
         suite: tally.story.split('/').find(|part| !part.is_empty()).unwrap_or_default().to_owned(),
         name: story.name.to_owned(),
-        runs: tally.runs,
-        properties,
         problem,
         output,
         ..TestCase::default()
     }
 }
 
-/// Returns the attributes that sum up some cases.
-fn totals(cases: &[TestCase]) -> String {
-    let [skipped, failures, errors] = ["skipped", "failure", "error"].map(|element| {
-        cases.iter().flat_map(|case| &case.problem).filter(|it| it.element == element).count()
-    });
-    let time = seconds(cases.iter().map(|case| case.cpu_ms).sum());
-    format!(
-        r#"tests="{}" skipped="{skipped}" failures="{failures}" errors="{errors}" time="{time}""#,
-        cases.len()
-    )
+fn count(cases: &[TestCase], element: CaseElement) -> usize {
+    cases.iter().flat_map(|case| &case.problem).filter(|it| it.element == element).count()
 }
 
-fn seconds(millis: u64) -> String {
-    format!("{}.{:03}", millis / 1000, millis % 1000)
+/// Returns the attributes that sum up some cases.
+fn totals(cases: &[TestCase]) -> String {
+    let [failures, errors] = [CaseElement::Failure, CaseElement::Error].map(|element| count(cases, element));
+    let time = cases.iter().map(|case| case.time).sum::<Duration>().as_secs_f64();
+    format!(r#"tests="{}" failures="{failures}" errors="{errors}" time="{time:.3}""#, cases.len())
 }
 
 impl TestCase {
     fn write(&self, xml: &mut String) {
         let [name, suite] = [&self.name, &self.suite].map(|it| text(it));
-        let time = seconds(self.cpu_ms);
-        _ = writeln!(
-            xml,
-            r#"        <testcase name="{name}" classname="{suite}" assertions="{}" time="{time}">"#,
-            self.runs
-        );
-        if !self.properties.is_empty() {
-            xml.push_str("            <properties>\n");
-            for (name, value) in &self.properties {
-                _ = writeln!(xml, r#"                <property name="{name}" value="{}"/>"#, text(value));
-            }
-            xml.push_str("            </properties>\n");
-        }
-        if let Some(CaseProblem { element, message, verdict, content }) = &self.problem {
+        let time = self.time.as_secs_f64();
+        _ = writeln!(xml, r#"        <testcase name="{name}" classname="{suite}" time="{time:.3}">"#);
+        if let Some(CaseProblem { element, kind, message, content }) = &self.problem {
+            let element = match element {
+                CaseElement::Failure => "failure",
+                CaseElement::Error => "error",
+                CaseElement::Skipped => "skipped",
+            };
             let [message, content] = [message, content].map(|it| text(it));
             _ = writeln!(
                 xml,
-                r#"            <{element} message="{message}" type="{verdict}">{content}</{element}>"#
+                r#"            <{element} message="{message}" type="{kind}">{content}</{element}>"#
             );
         }
         if !self.output.is_empty() {
@@ -179,7 +202,22 @@ mod tests {
     #[test]
     fn cases_are_counted_by_their_result() {
         let xml = junit(&Overview::new(&result(), &[], None));
-        assert!(xml.contains("tests=\"2\" skipped=\"1\" failures=\"1\" errors=\"0\""), "{xml}");
+        assert!(xml.contains("tests=\"2\" failures=\"1\" errors=\"0\""), "{xml}");
+        assert!(xml.contains("skipped=\"1\""), "{xml}");
         assert_eq!(xml.matches("</testcase>").count(), 2, "{xml}");
+    }
+
+    #[test]
+    fn elements_have_only_what_the_schema_of_jenkins_allows() {
+        let xml = junit(&Overview::new(&result(), &[], None));
+        let attributes = |element: &str| {
+            let tag = xml.split_once(element).unwrap().1.split_once('>').unwrap().0;
+            Vec::from_iter(tag.split('"').step_by(2).map(str::trim)).concat()
+        };
+        assert_eq!(attributes("<testsuites "), "name=tests=failures=errors=time=");
+        assert_eq!(attributes("<testcase "), "name=classname=time=");
+        for case in xml.split("<testcase ").skip(1) {
+            assert!(!case.split_once("</testcase>").unwrap().0.contains("<properties>"), "{xml}");
+        }
     }
 }

@@ -6,7 +6,7 @@ mod file_system;
 mod headlines;
 pub(crate) mod html;
 mod invocation;
-mod junit;
+pub(crate) mod junit;
 mod overview;
 mod publish;
 mod rehearsal;

@@ -20,7 +20,7 @@ pub(crate) fn pretty(value: &impl Serialize) -> serde_json::Result<String> {
 }
 
 /// Adds line breaks and indentation to JSON that has none.
-fn indented(compact: &str) -> String {
+pub(super) fn indented(compact: &str) -> String {
     let mut text = String::with_capacity(2 * compact.len());
     let mut line_break = "\n".to_owned();
     let mut is_in_string = false;

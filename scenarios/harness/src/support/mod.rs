@@ -38,7 +38,7 @@ pub use self::rng::SmallRng;
 pub use self::shell::shell_word;
 pub(crate) use self::streams::{EPISODES, RandomStream, STYLE, WORKLOAD_PHASES, happens, of_steps};
 pub(crate) use self::terminal::{cut, print_wrapped_note, reserve_stdout};
-pub use self::terminal::{print_json, print_line, print_note, printable};
+pub use self::terminal::{print_json, print_json_text, print_line, print_note, printable};
 pub(crate) use self::unguarded::LIKELY_CAUSE;
 pub use self::units::{bytes, date, duration, span};
 pub(crate) use self::units::{counted, nanos, pace, plural, real_time};

@@ -27,7 +27,12 @@ pub fn print_line(text: &str) -> io::Result<()> {
 
 /// Prints a result as one JSON document. What is printed later goes to stderr, so that stdout remains JSON.
 pub fn print_json(value: &impl Serialize) -> io::Result<()> {
-    print_line(&super::json::pretty(value)?)?;
+    print_json_text(&serde_json::to_string(value)?)
+}
+
+/// Like [`print_json`], for a result that is already compact JSON.
+pub fn print_json_text(compact: &str) -> io::Result<()> {
+    print_line(&super::json::indented(compact))?;
     reserve_stdout();
     Ok(())
 }
