@@ -9,6 +9,7 @@ use crate::model::Model;
 use crate::object::{Modelled, Object};
 use crate::partitions::Partitions;
 use crate::path::{Path, Paths};
+use crate::progress::Progress;
 use crate::round_robin::{self, Decision, Partition};
 use crate::verdict::{Budget, CheckResult, Verdict, Why};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -119,20 +120,20 @@ where
     check_announcing(cores, model, history, budget, &|_| {})
 }
 
-/// Like [`check_parallel`], and calls `on_violation` as soon as the history is refuted, which is before its
-/// counterexample is minimized.
+/// Like [`check_parallel`], and reports its progress. The search reports only between its turns, whose length
+/// doubles in each round.
 #[doc(hidden)]
 pub fn check_announcing<M>(
     cores: usize,
     model: &M,
     history: &[Operation<M::Input, M::Output>],
     budget: Budget,
-    on_violation: &dyn Fn(Path),
+    report: &dyn Fn(Progress<'_>),
 ) -> CheckResult
 where
     M: Model<Input: Sync, Output: Sync> + Sync,
 {
-    let mut result = check_on(cores, &Modelled::new(model, history), budget, on_violation);
+    let mut result = check_on(cores, &Modelled::new(model, history), budget, report);
     with_sentence(model, history, &mut result);
     result
 }
@@ -141,7 +142,7 @@ fn check_on(
     cores: usize,
     object: &(dyn Object + Sync),
     budget: Budget,
-    on_violation: &dyn Fn(Path),
+    report: &dyn Fn(Progress<'_>),
 ) -> CheckResult {
     let mut result = CheckResult::nothing();
     let mut workspace = Workspace::default();
@@ -153,8 +154,8 @@ fn check_on(
     // The rulings of a thread that panicked are missing; the search decides those keys.
     let mut rule =
         |place: usize, _: &mut Workspace| rulings[place].take().unwrap_or((Path::Search, Ruling::Unsure));
-    let search = |parts: &[Partition<'_>]| round_robin::decide_on(cores, object, parts, budget);
-    combine(&mut workspace, &mut result, object, &mut rule, &search, on_violation);
+    let search = |parts: &[Partition<'_>]| round_robin::decide_on(cores, object, parts, budget, report);
+    combine(&mut workspace, &mut result, object, &mut rule, &search, report);
     result
 }
 

@@ -5,6 +5,7 @@ use crate::fault::Fault;
 use crate::object::{Entry, Object, View};
 use crate::partitions::{Partitions, merge};
 use crate::path::{Path, Paths};
+use crate::progress::Progress;
 use crate::round_robin::{self, Decision, Partition};
 use crate::shrink::{self, Core};
 use crate::verdict::{Budget, CheckResult, Counterexample, Verdict};
@@ -91,14 +92,14 @@ pub(crate) fn linearization(object: &dyn Object, budget: Budget) -> Option<Vec<u
 
 /// Combines the result of a check. `rule` decides partitions without search, and `search` the rest.
 /// Overwrites the previous result, and reuses its memory. The explanation of a violation is left empty.
-/// `on_violation` is called before a counterexample is minimized.
+/// `report` is called before a counterexample is minimized.
 pub(crate) fn combine(
     workspace: &mut Workspace,
     result: &mut CheckResult,
     object: &dyn Object,
     rule: &mut dyn FnMut(usize, &mut Workspace) -> (Path, Ruling),
     search: &dyn Fn(&[Partition<'_>]) -> Decision,
-    on_violation: &dyn Fn(Path),
+    report: &dyn Fn(Progress<'_>),
 ) {
     let decided_by = &mut result.decided_by;
     decided_by.values_mut().for_each(|count| *count = 0);
@@ -129,8 +130,8 @@ pub(crate) fn combine(
             Ruling::Wrong(replies) => {
                 *decided_by.entry(path).or_default() += 1;
                 decided_by.retain(|_, count| *count > 0);
-                on_violation(path);
                 let part = part();
+                report(Progress::Refuted { key: part.key, path });
                 let views = part.views(object);
                 let core = shrink::shrink_replies(object, &views, &replies);
                 let dead_end = direct::dead_end(object, &views, part.key);
@@ -150,12 +151,14 @@ pub(crate) fn combine(
         Decision::Linearizable(found) if !found.is_empty() => {
             _ = decided_by.insert(Path::Search, found.len())
         }
-        Decision::Refuted { .. } => _ = decided_by.insert(Path::Search, 1),
+        Decision::Refuted { part, .. } => {
+            decided_by.insert(Path::Search, 1);
+            report(Progress::Refuted { key: open[*part].key, path: Path::Search });
+        }
         _ => {}
     }
     decided_by.retain(|_, count| *count > 0);
     result.refuted_by = matches!(found, Decision::Refuted { .. }).then_some(Path::Search);
-    result.refuted_by.into_iter().for_each(on_violation);
     let witness = match &mut result.verdict {
         Verdict::Linearizable { witness } => std::mem::take(witness),
         _ => Vec::new(),

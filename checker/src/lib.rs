@@ -62,6 +62,7 @@ pub mod online;
 pub mod page;
 mod partitions;
 mod path;
+mod progress;
 mod refine;
 mod renamed;
 mod role;
@@ -91,6 +92,8 @@ pub use model::{Model, Next, Phrase, Seen};
 pub use path::Path;
 #[doc(hidden)]
 pub use path::Paths;
+#[doc(hidden)]
+pub use progress::Progress;
 pub use refine::{Refined, refine};
 #[expect(deprecated, reason = "programs that use the old names compile")]
 pub use renamed::{Judge, judge, judge_by, judge_on, tell};

@@ -7,6 +7,7 @@
 use crate::fault::Fault;
 use crate::object::{Object, View};
 use crate::partitions::Partitions;
+use crate::progress::Progress;
 use crate::sort::Sort;
 use crate::verdict::{Budget, Why};
 use crate::wing_gong::{DeadEnd, Search, Status, Unfit, search};
@@ -136,8 +137,18 @@ impl<'a> Worker<'a> {
 
 /// Searches all partitions on this thread.
 pub(crate) fn decide(object: &dyn Object, parts: &[Partition<'_>], budget: Budget, fault: Fault) -> Decision {
+    decide_here(object, parts, budget, fault, &|_| {})
+}
+
+fn decide_here(
+    object: &dyn Object,
+    parts: &[Partition<'_>],
+    budget: Budget,
+    fault: Fault,
+    progress: &dyn Fn(Progress<'_>),
+) -> Decision {
     let mut worker = Worker::new(object, fault, budget.memo);
-    assign(parts.len(), budget, &mut |batch| {
+    assign(parts, budget, progress, &mut |batch| {
         let mut reports = Vec::new();
         for turn in batch {
             let report = worker.take(*turn, &parts[turn.part]);
@@ -157,12 +168,16 @@ pub(crate) fn decide_on(
     object: &(dyn Object + Sync),
     parts: &[Partition<'_>],
     budget: Budget,
+    progress: &dyn Fn(Progress<'_>),
 ) -> Decision {
+    if cores <= 1 || parts.len() <= 1 {
+        return decide_here(object, parts, budget, Fault::None, progress);
+    }
     // Turns after the first refutation of a batch do not count: a single thread would not have taken them.
     let refuted = AtomicUsize::new(usize::MAX);
     std::thread::scope(|scope| {
         let (answer, answers) = mpsc::channel();
-        let workers: Vec<mpsc::Sender<Turn>> = (0..cores.clamp(1, parts.len().max(1)))
+        let workers: Vec<mpsc::Sender<Turn>> = (0..cores.min(parts.len()))
             .map(|_| {
                 let (hand, turns) = mpsc::channel::<Turn>();
                 let (answer, refuted) = (answer.clone(), &refuted);
@@ -186,7 +201,7 @@ pub(crate) fn decide_on(
             })
             .collect();
         drop(answer);
-        assign(parts.len(), budget, &mut |batch| {
+        assign(parts, budget, progress, &mut |batch| {
             let handed = batch.iter().filter(|turn| workers[turn.part % workers.len()].send(**turn).is_ok());
             let mut answers: Vec<_> = answers.iter().take(handed.count()).collect();
             answers.order_by_key(|(part, _)| *part);
@@ -204,16 +219,28 @@ pub(crate) fn decide_on(
 
 /// Assigns turns until all partitions are decided. `run` runs a batch and returns the reports in the order of
 /// the partitions, either all of them or those up to a refutation.
-fn assign(parts: usize, budget: Budget, run: &mut dyn FnMut(&[Turn]) -> Vec<Report>) -> Decision {
-    let mut orders: Vec<Vec<usize>> = vec![Vec::new(); parts];
-    let mut waiting: Vec<usize> = (0..parts).collect();
+fn assign(
+    parts: &[Partition<'_>],
+    budget: Budget,
+    progress: &dyn Fn(Progress<'_>),
+    run: &mut dyn FnMut(&[Turn]) -> Vec<Report>,
+) -> Decision {
+    let mut orders: Vec<Vec<usize>> = vec![Vec::new(); parts.len()];
+    let mut waiting: Vec<usize> = (0..parts.len()).collect();
     let (mut explored, mut remembered) = (0_u64, 0_usize);
     let mut undecided = None;
+    // The partitions whose search has ended without a verdict.
+    let mut abandoned = Vec::new();
+    let report_open = |part: usize, others: usize| {
+        progress(Progress::Open { key: parts[part].key, operations: parts[part].members.len(), others });
+    };
     let mut slice = FIRST_SLICE;
     while !waiting.is_empty() {
         let mut still = Vec::new();
         let mut next = 0;
         while next < waiting.len() {
+            let longest = still.first().unwrap_or(&waiting[next]);
+            report_open(*longest, abandoned.len() + still.len() + waiting.len() - next - 1);
             if explored >= budget.states {
                 return Decision::Undecided { explored, why: Why::States };
             }
@@ -227,9 +254,13 @@ fn assign(parts: usize, budget: Budget, run: &mut dyn FnMut(&[Turn]) -> Vec<Repo
                 match report.outcome {
                     Ok(Status::Found) => orders[report.part] = report.order,
                     Ok(Status::Paused) => still.push(report.part),
-                    Ok(Status::MemoFull) | Err(Unfit::TooMuch) => _ = undecided.get_or_insert(Why::Memo),
+                    Ok(Status::MemoFull) | Err(Unfit::TooMuch) => {
+                        undecided.get_or_insert(Why::Memo);
+                        abandoned.push(report.part);
+                    }
                     Err(Unfit::TooWide(operations)) => {
-                        _ = undecided.get_or_insert(Why::TooWide { operations })
+                        undecided.get_or_insert(Why::TooWide { operations });
+                        abandoned.push(report.part);
                     }
                     Ok(Status::Refuted) => {}
                 }
@@ -241,10 +272,9 @@ fn assign(parts: usize, budget: Budget, run: &mut dyn FnMut(&[Turn]) -> Vec<Repo
         waiting = still;
         slice = slice.saturating_mul(2);
     }
-    match undecided {
-        Some(why) => Decision::Undecided { explored, why },
-        None => Decision::Linearizable(orders),
-    }
+    let Some(why) = undecided else { return Decision::Linearizable(orders) };
+    report_open(abandoned[0], abandoned.len() - 1);
+    Decision::Undecided { explored, why }
 }
 
 /// Returns as many turns as the rest of the budget covers in the worst case, and at least one.

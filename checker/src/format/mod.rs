@@ -5,6 +5,7 @@ pub mod edn;
 mod error;
 pub mod events;
 pub(crate) mod export;
+mod failed;
 mod fast_line;
 pub mod fields;
 mod import;
@@ -24,6 +25,8 @@ pub mod value;
 pub use detect::Format;
 pub(crate) use detect::begin;
 pub use error::Error;
+#[doc(hidden)]
+pub use failed::FailedOperation;
 pub use import::{FailedCas, Imported, Options, Recorded, read};
 pub(crate) use object::{is_absent, is_misspelling, nanoseconds, process_of, unknown_field, whole};
 pub(crate) use objects::{Object, Objects};

@@ -149,7 +149,7 @@ impl Model for CasRegister {
             }
             Input::Cas { register, from, value } => {
                 let register = shown(Some(register));
-                let swap = format!("{register} {} -> {}", shown(from.as_ref()), shown(Some(value)));
+                let swap = format!("key {register} from {} to {}", shown(from.as_ref()), shown(Some(value)));
                 match output {
                     Some(Output::Swapped(false)) => {
                         Phrase { verb: "failed swap", past: "failed to swap", rest: swap }

@@ -10,6 +10,7 @@ use super::describe::did;
 use super::facts::{At, Facts};
 use super::graph::{Edge, Graph};
 use super::level::{Cycles, Level};
+use crate::explain::duration;
 use petgraph::algo::{kosaraju_scc, toposort};
 use petgraph::graph::{DiGraph, EdgeIndex, NodeIndex};
 use petgraph::visit::{EdgeFiltered, EdgeRef};
@@ -314,13 +315,8 @@ fn step(facts: &Facts<'_>, from: At, to: At, edge: Edge) -> Step {
             format!("{client} ran T{} before T{}", from.txn(), to.txn())
         }
         Dependency::RealTime => {
-            let returned = one.returned.unwrap_or(u64::MAX);
-            format!(
-                "T{} returned at {returned}, before T{} was called at {}",
-                from.txn(),
-                to.txn(),
-                other.call
-            )
+            let distance = duration(other.call.saturating_sub(one.returned.unwrap_or(u64::MAX)));
+            format!("T{} returned {distance} before T{} began", from.txn(), to.txn())
         }
         _ => {
             let because = if edge.inferred { ", since the opposite would close a cycle too" } else { "" };

@@ -201,7 +201,7 @@ fn stale_read_in_real_time() {
     let verdict = check(&history, Level::StrictSerializable, Budget::default());
     assert_eq!(
         verdict.anomalies()[0].to_string(),
-        "G-single-realtime: T0 returned at 5, before T1 was called at 10; T1 read x = [] before T0 appended 1 to x"
+        "G-single-realtime: T0 returned 5 ns before T1 began; T1 read x = [] before T0 appended 1 to x"
     );
     assert!(!check(&history, Level::StrongSnapshotIsolation, Budget::default()).holds());
     assert!(check(&history, Level::StrongSessionSerializable, Budget::default()).holds());

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use stormglass_harness::internal::print_line;
 
+use crate::supervisor::{Message, tell};
+
 /// How long a verdict waits for its explanation. Minimizing asks a model program about unknown outcomes, often
 /// for the first time, and a program that crashes on those should give only an error.
 const DELAY: Duration = Duration::from_millis(200);
@@ -21,8 +23,12 @@ pub(super) fn announcing<T>(work: impl FnOnce(&dyn Fn(String)) -> T) -> Announce
     std::thread::scope(|scope| {
         let printer = scope.spawn(move || {
             receiver.recv().is_ok_and(|headline| {
-                receiver.recv_timeout(DELAY) == Err(RecvTimeoutError::Timeout)
-                    && print_line(&headline).is_ok()
+                let is_printed = receiver.recv_timeout(DELAY) == Err(RecvTimeoutError::Timeout)
+                    && print_line(&headline).is_ok();
+                if is_printed {
+                    tell(&Message::Announced);
+                }
+                is_printed
             })
         });
         let value = work(&move |headline| _ = sender.send(headline));

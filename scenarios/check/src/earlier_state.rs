@@ -14,8 +14,8 @@ use super::objects::File;
 use super::{AnyModel, ModelName};
 
 /// The most operations of a key that are checked again, and what that may cost.
-const MOST: usize = 100_000;
-const BUDGET: Budget = Budget { states: 200_000, memo: 200_000 };
+pub(super) const MOST: usize = 100_000;
+pub(super) const BUDGET: Budget = Budget { states: 200_000, memo: 200_000 };
 
 /// Returns a hint with the argument that gives the state.
 pub(super) fn hint(

@@ -7,7 +7,7 @@ use std::io::BufRead;
 use std::ops::ControlFlow;
 
 use stormglass_checker::format::fields::Lines;
-use stormglass_checker::format::{Followed, Imported, Recorded, Step};
+use stormglass_checker::format::{FailedOperation, Followed, Imported, Recorded, Step};
 use stormglass_checker::online::{Online, Standing, Ticket};
 use stormglass_checker::{Budget, Operation, check};
 
@@ -30,6 +30,7 @@ struct Stream<M: Lines> {
     model: M,
     budget: Budget,
     entries: Vec<Entry<M>>,
+    failures: Vec<FailedOperation<M>>,
     watch: Watch<M>,
 }
 
@@ -54,13 +55,15 @@ impl CheckSpec {
     ) -> Result<FileResult, CheckError> {
         let budget = self.budget();
         let watch = Watch::Online(Online::new(model.clone(), budget));
-        let mut stream = Stream { model: model.clone(), budget, entries: Vec::new(), watch };
+        let mut stream =
+            Stream { model: model.clone(), budget, entries: Vec::new(), failures: Vec::new(), watch };
         let step = |line, step| match stream.accept(line, step) {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         };
         let followed = self.options().follow_with(&model.decoder(), source.name(), input, step)?;
-        self.imported(source, stream.into_file(followed), model)
+        let failures = std::mem::take(&mut stream.failures);
+        self.imported(source, stream.into_file(followed), model, &failures)
     }
 }
 
@@ -96,7 +99,7 @@ impl<M: Lines<Input: Clone, Output: Clone>> Stream<M> {
                 if let (Some(online), Some(ticket)) = (online, entry.ticket.take()) {
                     standing = Some(online.withdrawn(ticket));
                 }
-                entry.operation = None;
+                self.failures.extend(entry.operation.take().map(|it| FailedOperation::new(it, line)));
             }
             Step::Unannounced(operation) => {
                 self.entries.push(Entry { line, operation: Some(operation), ticket: None });

@@ -9,6 +9,7 @@ pub(super) const EXAMPLES: &str = "Examples:
   stormglass check history.jsonl      an export names its model; for others, one is suggested
   stormglass check history.edn --model cas-register
   stormglass check history.edn --model list-append --level serializable
+  stormglass check *.jsonl --time 1m --junit junit.xml
   stormglass check store/latest       a run of Jepsen or Maelstrom";
 
 pub(super) const LINES: &str = r#"JSON lines: one operation per line, "call" and "return" in nanoseconds of one clock.

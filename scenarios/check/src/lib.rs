@@ -7,7 +7,8 @@
 //! and `follow` checks a history that is still being written.
 //!
 //! For the command, `store` finds the history files, `join` merges them, `recording` adds the evidence in a file of
-//! `record`, and `result` formats the output. `run` offers the checkers to the harness, which turns their
+//! `record`, `supervisor` stops a check that runs out of time or memory, and `result` formats the output.
+//! `run` offers the checkers to the harness, which turns their
 //! decisions into failures. `printed` parses the JSON lines in which client programs report their operations.
 
 #![expect(missing_docs, reason = "only the front ends use this crate, and clap would print some comments")]
@@ -18,6 +19,7 @@ mod convergence;
 mod earlier_state;
 mod earlier_values;
 mod error;
+mod failed_write;
 mod follow;
 mod help;
 mod hints;
@@ -30,27 +32,31 @@ mod page;
 pub mod printed;
 mod program;
 pub mod recording;
+mod rendered;
 mod result;
 mod run;
 mod sessions;
 mod source;
 mod spec;
+mod stage;
 mod store;
 mod subject;
 mod suggestion;
+mod supervisor;
 mod table;
 mod transactions;
 mod weakness;
 mod workloads;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::history::{AnomalyClass, BuiltIn, Level, ModelName};
 use stormglass_harness::internal::{
-    CommandError, CommandResult, FileKind, USAGE, input_name, output_file, print_json, print_line,
-    print_note, printable, save,
+    CommandError, CommandResult, FileKind, Stopwatch, USAGE, duration, input_name, is_stdout, junit_xml,
+    output_file, print_json_text, print_line, print_note, printable, save, write_output,
 };
 
 use self::any_model::AnyModel;
@@ -60,11 +66,13 @@ pub use self::error::{CheckError, SpecError, Spelling};
 pub use self::line_process::{Deadline, LineProcess};
 
 use self::recording::Opened;
+use self::rendered::Rendered;
 use self::result::{FileResult, Outcome};
 use self::source::Source;
 pub use self::spec::CheckSpec;
 use self::spec::FailedCas;
 use self::store::{History, Test};
+use self::supervisor::{Message, supervise};
 
 pub use self::table::CheckTable;
 
@@ -82,6 +90,13 @@ pub struct Check {
     /// Check standard input as it grows, up to the first violation
     #[arg(long, help_heading = help::INPUT)]
     follow: bool,
+    /// Real time for each history before the result is "undecided", such as 30s. It lifts the default --budget
+    /// for linearizability
+    #[arg(long, alias = "timeout", value_name = "DURATION", value_parser = duration, help_heading = help::LIMITS)]
+    time: Option<Duration>,
+    /// Write the results to FILE as JUnit XML, with one case for each history
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Junit), help_heading = help::OUTPUT)]
+    junit: Option<PathBuf>,
     /// Write an HTML report of one history
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html), help_heading = help::OUTPUT)]
     html: Option<PathBuf>,
@@ -104,15 +119,21 @@ impl Check {
                 "--html shows one history; give one FILE, or one run of a store, or add --join",
             ));
         }
-        let mut results = Vec::new();
+        let mut worst = Outcome::Checked(Verdict::Holds);
+        let mut json = Vec::new();
+        let mut cases = Vec::new();
+        let mut page = None;
         for files in histories.chunks(if self.join { usize::MAX } else { 1 }) {
-            let result = self.history(files);
+            let start = Stopwatch::start();
+            let mut result = self.supervised(files, &mut page)?;
             if result.outcome == Outcome::Unreadable {
-                print_note(result.error_text());
+                print_note(&result.text);
             } else if !self.json {
-                print_line(&result.text())?;
+                print_line(&result.text)?;
             }
-            results.push(result);
+            worst = worst.max(result.outcome);
+            json.extend(result.json.take());
+            cases.push(result.into_case(start.elapsed()));
         }
         if are_separate && self.spec.look_like_parts(&histories) {
             print_note(
@@ -121,14 +142,39 @@ impl Check {
             );
         }
         if self.json {
-            print_json(&results)?;
+            print_json_text(&format!("[{}]", json.join(",")))?;
         }
-        if let Some((path, page)) =
-            self.html.as_ref().zip(results.iter().find_map(|result| Some(result.page.as_ref()?.html(result))))
-        {
+        if let Some(path) = &self.junit {
+            write_output(path, junit_xml(&cases, &[]).as_bytes())
+                .map_err(|error| CommandError::usage(format!("--junit {}: {error}", path.display())))?;
+        }
+        if let Some((path, page)) = self.html.as_ref().zip(page) {
             save(path, &page)?;
         }
-        Ok(results.iter().map(|result| result.outcome).max().map_or(0, Outcome::exit_code))
+        Ok(worst.exit_code())
+    }
+
+    /// Checks one history within the limits of time and memory. `page` receives its HTML report.
+    fn supervised(&self, files: &[History], page: &mut Option<String>) -> Result<Rendered, CommandError> {
+        let name =
+            if files.len() == 1 { source::name_of(&files[0].file).to_owned() } else { join::name(files) };
+        let check = |deliver: &mut dyn FnMut(Message)| {
+            let result = self.history(files);
+            deliver(Message::Result(Rendered::of(&result, self.json)));
+            if let Some(page) = &result.page {
+                deliver(Message::Page(page.html(&result)));
+            }
+        };
+        let failed = |why: &str| CommandError::Internal(format!("the check of {} {why}", printable(&name)));
+        let delivery =
+            supervise(self.time, &check).map_err(|error| failed(&format!("cannot run: {error}")))?;
+        *page = delivery.page;
+        if self.html.is_some() && page.is_none() && delivery.shortage.is_some() {
+            print_note("there is no HTML report, because the check was stopped");
+        }
+        let stopped =
+            |shortage| Rendered::of(&delivery.partial.stopped(&name, self.spec.level(), shortage), self.json);
+        delivery.result.or_else(|| delivery.shortage.map(stopped)).ok_or_else(|| failed("has crashed"))
     }
 
     /// Checks one history. A history that does not fit the arguments is reported as unreadable, so
@@ -189,6 +235,7 @@ impl Check {
     fn spec_for(&self, test: &Test, stored: Option<&CheckSpec>) -> Result<CheckSpec, SpecError> {
         let spec = CheckSpec {
             follow: self.follow,
+            has_deadline: self.time.is_some(),
             wants_page: self.html.is_some(),
             announces: !self.json,
             is_verbose: self.verbose,
@@ -205,6 +252,9 @@ impl Check {
                 SpecError::NoSubject | SpecError::MissingLevel(_) | SpecError::RulesWithoutWorkload { .. },
             ) => {}
             Err(error) => return Err(CommandError::usage(error.message(Spelling::Flags))),
+        }
+        if self.json && self.junit.as_deref().is_some_and(is_stdout) {
+            return Err(CommandError::usage("--json and --junit cannot both go to stdout"));
         }
         if self.join && !self.spec.rules.scans.is_empty() {
             return Err(CommandError::usage("--scans does not go with --join"));

@@ -1,5 +1,6 @@
 //! Histories of operations on objects: linearizability, and weaker levels.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use stormglass_checker::consistency;
@@ -8,15 +9,18 @@ use stormglass_checker::format::jsonl::OperationOf;
 use stormglass_checker::format::{Format, Imported, Recorded};
 use stormglass_checker::models::versioned_kv;
 use stormglass_checker::{
-    self as checker, Budget, CheckResult, Clock, CollectByInsert, Explainer, Refined, Why,
+    self as checker, Budget, CheckResult, Clock, CollectByInsert, Explainer, Progress, Refined, Why,
 };
 use stormglass_harness::internal::history::IndexedOp;
 
 use super::Level;
 use super::announcement::{Announced, announcing};
 use super::any_model::Output;
+use super::failed_write::{self, CommentedFailure, Failure};
 use super::result::{FileResult, Outcome, count};
 use super::source::{Content, with_line};
+use super::stage::{OpenKeys, Stage};
+use super::supervisor::{Message, tell};
 use super::{
     AnyModel, CheckError, CheckSpec, FailedCas, ModelName, Source, Verdict, convergence, earlier_state,
     hints, initial, page, sessions,
@@ -37,14 +41,21 @@ pub(super) type File<M> = Imported<Recorded<M>>;
 impl CheckSpec {
     /// Checks a history against the model of a data type, such as a register or a queue.
     pub(super) fn object(&self, source: Source<'_>, model: AnyModel) -> Result<FileResult, CheckError> {
+        let mut failures = Vec::new();
         let imported = match source.open() {
             Content::Text(input) if self.follow => {
                 return self.followed(source, input, self.opened(model, &[])?);
             }
-            Content::Text(input) => self.options().read_with(&model.decoder(), source.name(), input)?,
+            Content::Text(input) => {
+                self.options().read_with(&model.decoder(), source.name(), input, Some(&mut failures))?
+            }
             Content::Objects(objects) => self.options().read_objects(&model.decoder(), objects)?,
         };
-        self.imported(source, imported, model)
+        for CommentedFailure { line, object } in &self.commented_failures {
+            let operation = self.options().read_object(&model.decoder(), object.clone()).ok().flatten();
+            failures.extend(operation.map(|operation| Failure::new(operation, *line)));
+        }
+        self.imported(source, imported, model, &failures)
     }
 
     /// Sets the initial balances if the model is a bank. Returns other models unchanged.
@@ -63,6 +74,7 @@ impl CheckSpec {
         source: Source<'_>,
         mut imported: File<AnyModel>,
         model: AnyModel,
+        failures: &[Failure],
     ) -> Result<FileResult, CheckError> {
         let file = source.name();
         let level = self.level();
@@ -78,6 +90,7 @@ impl CheckSpec {
         }
         let has_success = !recorded.operations.iter().all(|operation| is_unknown(operation.output()));
         let size = count("operation", number, unknown);
+        self.report_read(number, unknown, &size);
         let model = if has_success { self.opened(model, &recorded.operations)? } else { model };
         let warning =
             super::weakness::warning(&model, &recorded.operations).filter(|_| level.asks_for_time());
@@ -102,16 +115,8 @@ impl CheckSpec {
             page::add_states(operations, &model, &imported, &result.order);
             operations.truncate(number);
         }
-        let is_violation = result.outcome == Outcome::Checked(Verdict::Safety);
-        if is_violation && let AnyModel::Program(program) = &model {
-            program.explain(&mut result, &imported);
-        }
-        if is_violation
-            && self.model == ModelName::Bank
-            && self.initial.is_none()
-            && result.remarks.is_empty()
-        {
-            result.remarks.extend(earlier_state::money::<AnyModel>(&imported.history.operations));
+        if result.outcome == Outcome::Checked(Verdict::Safety) {
+            self.explain(&mut result, &model, &imported, failures);
         }
         if level.asks_for_time() {
             result.warn_of_coarse_times(coarse);
@@ -132,21 +137,55 @@ impl CheckSpec {
         Ok(result)
     }
 
-    /// Runs the linearizability checker. `size` describes the history in the headline of a violation.
+    /// Adds what else might explain a violation.
+    fn explain(
+        &self,
+        result: &mut FileResult,
+        model: &AnyModel,
+        imported: &File<AnyModel>,
+        failures: &[Failure],
+    ) {
+        if let AnyModel::Program(program) = model {
+            program.explain(result, imported);
+        }
+        if let Some(hint) = failed_write::hint(model, imported, failures, result) {
+            result.remarks.push(hint);
+        } else if let Some(counterexample) = &result.counterexample {
+            result.remarks.splice(0..0, self.hints(model, imported, counterexample));
+        }
+        if self.model == ModelName::Bank && self.initial.is_none() && result.remarks.is_empty() {
+            result.remarks.extend(earlier_state::money::<AnyModel>(&imported.history.operations));
+        }
+    }
+
+    /// Runs the linearizability checker. `size` describes the history in the headline of a violation, and `open`
+    /// receives the keys without a verdict.
     fn search(
         &self,
         model: &AnyModel,
         source: Source<'_>,
         history: &[OperationOf<AnyModel>],
         size: &str,
+        open: &Cell<Option<OpenKeys>>,
     ) -> Announced<CheckResult> {
         let program = if let AnyModel::Program(program) = model { Some(program) } else { None };
         // A program answers one question at a time. The number of its answers limits the effort for a
         // counterexample, so it must not depend on a race between threads.
         let threads = if program.is_some() { 1 } else { source.threads() };
+        let mut budget = self.budget();
+        if self.has_deadline && self.budget.is_none() {
+            budget.states = u64::MAX;
+        }
         let check = |announce: &dyn Fn(String)| {
-            checker::check_announcing(threads, model, history, self.budget(), &|path| {
-                if program.is_none_or(|program| program.failure().is_none()) {
+            checker::check_announcing(threads, model, history, budget, &|progress| match progress {
+                Progress::Open { key, operations, others } => {
+                    let keys = OpenKeys { hardest: key.map(str::to_owned), operations, others };
+                    tell(&Message::Reached(Stage::Searching(keys.clone())));
+                    open.set(Some(keys));
+                }
+                Progress::Refuted { .. } if program.is_some_and(|program| program.failure().is_some()) => {}
+                Progress::Refuted { key, path } => {
+                    tell(&Message::Reached(Stage::Explaining { key: key.map(str::to_owned) }));
                     let violated = FileResult::violated(source.name(), Level::Linearizable, String::new());
                     announce(
                         FileResult {
@@ -174,8 +213,12 @@ impl CheckSpec {
         size: &str,
     ) -> FileResult {
         let file = source.name();
+        let open = Cell::new(None);
         let Announced { value: found, is_printed } =
-            self.search(model, source, &imported.history.operations, size);
+            self.search(model, source, &imported.history.operations, size, &open);
+        if found.verdict.is_linearizable() {
+            tell(&Message::Reached(Stage::Checking));
+        }
         let in_client_order = match &found.verdict {
             checker::Verdict::Linearizable { witness } if refined.coarse > 0 => {
                 Some(checker::check_client_order(
@@ -188,8 +231,6 @@ impl CheckSpec {
             _ => None,
         };
         refined.restore(&mut imported.history.operations);
-        let recorded = &imported.history;
-        let history = &recorded.operations;
         let decided_by = decided_by(&found);
         let remark = match decided_by.values().sum() {
             keys @ 2_usize.. if found.verdict.is_linearizable() && !self.is_verbose => {
@@ -218,28 +259,43 @@ impl CheckSpec {
                 }
             }
             checker::Verdict::NotLinearizable(counterexample) => {
-                let clock = if recorded.timed { Clock::Nanoseconds } else { Clock::Events };
-                let explainer = Explainer::new(model, history).clock(clock).clients(imported.clients.clone());
-                let sentence = explainer.explain(&counterexample);
-                FileResult {
-                    drawing: Some(explainer.draw(&counterexample, WIDTH)),
-                    remarks: self.hints(model, imported, &counterexample),
-                    lost_writes: checker::describe_lost_writes(model, history, counterexample.culprit),
-                    counterexample: Some(counterexample.clone()),
-                    entries: IndexedOp::all_of(model, if self.has_final_reads { history } else { &[] }),
-                    key: counterexample.key,
-                    minimal: Some(counterexample.minimal),
-                    lines: counterexample.operations.iter().map(|index| recorded.lines[*index]).collect(),
-                    contradiction: counterexample.operations,
-                    order: counterexample.explained,
-                    ..FileResult::violated(file, Level::Linearizable, sentence)
-                }
+                self.not_linearizable(model, file, imported, counterexample)
             }
             checker::Verdict::Undecided { explored, why, .. } => {
-                FileResult::stopped(file, Level::Linearizable, why, explored)
+                let mut result = FileResult::stopped(file, Level::Linearizable, why, explored);
+                if let Some(keys) = open.take() {
+                    keys.add_to(&mut result);
+                }
+                result
             }
         };
         FileResult { remark, decided_by, is_announced: is_printed, ..result }
+    }
+
+    fn not_linearizable(
+        &self,
+        model: &AnyModel,
+        file: &str,
+        imported: &File<AnyModel>,
+        counterexample: Box<checker::Counterexample>,
+    ) -> FileResult {
+        let recorded = &imported.history;
+        let history = &recorded.operations;
+        let clock = if recorded.timed { Clock::Nanoseconds } else { Clock::Events };
+        let explainer = Explainer::new(model, history).clock(clock).clients(imported.clients.clone());
+        let sentence = explainer.explain(&counterexample);
+        FileResult {
+            drawing: Some(explainer.draw(&counterexample, WIDTH)),
+            lost_writes: checker::describe_lost_writes(model, history, counterexample.culprit),
+            counterexample: Some(counterexample.clone()),
+            entries: IndexedOp::all_of(model, if self.has_final_reads { history } else { &[] }),
+            key: counterexample.key,
+            minimal: Some(counterexample.minimal),
+            lines: counterexample.operations.iter().map(|index| recorded.lines[*index]).collect(),
+            contradiction: counterexample.operations,
+            order: counterexample.explained,
+            ..FileResult::violated(file, Level::Linearizable, sentence)
+        }
     }
 
     fn if_verbose(&self, text: String) -> String {

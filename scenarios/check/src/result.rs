@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use owo_colors::OwoColorize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use stormglass_checker::{Counterexample, Why};
 use stormglass_harness::internal::{history, wrapped};
 
@@ -48,7 +48,7 @@ pub(super) struct FileResult {
     /// The outcomes at each address of a recording.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) addresses: Vec<super::recording::Outcomes>,
-    /// The key whose operations are wrong.
+    /// The key whose operations are wrong, or too hard to check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) key: Option<String>,
     /// The smallest part that is still wrong. Operations are counted from 0: in JSON lines in the order of
@@ -141,7 +141,7 @@ pub(super) struct Edge {
 }
 
 /// The contribution of one file to the exit code. The greatest decides.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Outcome {
     Checked(Verdict),
     Unreadable,

@@ -57,6 +57,7 @@ impl<'a> Source<'a> {
     pub(super) fn threads(self) -> usize {
         match self {
             Source::Run(_) => 1,
+            Source::Opened { .. } if super::supervisor::has_little_address_space() => 1,
             Source::Opened { .. } => std::thread::available_parallelism().map_or(1, NonZero::get),
         }
     }

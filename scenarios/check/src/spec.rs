@@ -8,9 +8,12 @@ use stormglass_checker::{Budget, ClientNames};
 use stormglass_harness::internal::history::{CheckRules, Producer};
 use stormglass_harness::internal::{bytes, duration};
 
+use super::failed_write::CommentedFailure;
 use super::help::{INPUT, LIMITS, RULES};
 use super::initial::Initial;
+use super::stage::HistorySize;
 use super::subject::Subject;
+use super::supervisor::{Message, tell};
 use super::workloads::RuleFlags;
 use super::{AnyModel, CheckError, FileResult, Level, ModelName, Source, SpecError, Test};
 
@@ -63,6 +66,12 @@ pub struct CheckSpec {
     /// Whether the history is checked while it is still being written (`--follow`)
     #[arg(skip)]
     pub(super) follow: bool,
+    /// Whether `--time` ends the check
+    #[arg(skip)]
+    pub(super) has_deadline: bool,
+    /// The failed operations of a recording or an export
+    #[arg(skip)]
+    pub(super) commented_failures: Vec<CommentedFailure>,
     /// Whether the result includes an HTML report
     #[arg(skip)]
     pub(super) wants_page: bool,
@@ -139,6 +148,8 @@ impl CheckSpec {
             budget: None,
             memory: None,
             follow: false,
+            has_deadline: false,
+            commented_failures: Vec::new(),
             wants_page: false,
             announces: false,
             is_verbose: false,
@@ -251,6 +262,12 @@ impl CheckSpec {
         } else {
             self.object(source, self.object_model().expect("all other models are objects"))
         }
+    }
+
+    /// Tells the supervisor that the history has been read. `text` has its counts in words.
+    pub(super) fn report_read(&self, operations: usize, unknown_outcomes: usize, text: &str) {
+        let level = self.level().name();
+        tell(&Message::Read(HistorySize { level, operations, unknown_outcomes, text: text.to_owned() }));
     }
 
     /// Names the clients of a history whose lines only number them.

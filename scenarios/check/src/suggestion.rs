@@ -67,7 +67,7 @@ impl CheckSpec {
                 .read_transactions("", keys, input())
                 .is_ok_and(|it| !it.history.transactions.is_empty()),
             (_, model) => model
-                .and_then(|it| self.options().read_with(&it.decoder(), "", input()).ok())
+                .and_then(|it| self.options().read_with(&it.decoder(), "", input(), None).ok())
                 .is_some_and(|it| !it.history.operations.is_empty()),
         };
         options.keeps_details = true;

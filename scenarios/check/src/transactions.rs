@@ -10,6 +10,8 @@ use super::Level;
 use super::initial_reads::Problem;
 use super::result::{Anomaly, Edge, FileResult, count};
 use super::source::{Content, NO_LINE};
+use super::stage::Stage;
+use super::supervisor::{Message, tell};
 use super::{AnomalyClass, CheckError, CheckSpec, Source, earlier_values, initial_reads, page};
 
 /// The most micro-operations of a transaction that are shown.
@@ -35,6 +37,8 @@ impl CheckSpec {
         }
         let has_commit = history.iter().any(|it| it.status == Status::Ok && !it.ops.is_empty());
         let unknown = history.iter().filter(|transaction| transaction.status == Status::Unknown).count();
+        let size = count("transaction", number, unknown);
+        self.report_read(number, unknown, &size);
         // Collect the transactions for the HTML report before the initial state is removed from the
         // reads, so that the report matches the file.
         let drawn = self.wants_page.then(|| page::transactions(&imported));
@@ -54,6 +58,7 @@ impl CheckSpec {
                         FileResult { limit, ..FileResult::undecided(file, level, why.to_string()) }
                     }
                     Verdict::Violated { anomalies } => {
+                        tell(&Message::Reached(Stage::Explaining { key: None }));
                         let mut result = violated(file, level, &anomalies, &imported);
                         if self.initial.is_none() {
                             result.remarks.extend(earlier_values::hint(keys, isolation, &imported.history));
@@ -63,7 +68,7 @@ impl CheckSpec {
                 }
             }
         };
-        result.remark = format!("{}{}", count("transaction", number, unknown), result.remark);
+        result.remark = format!("{size}{}", result.remark);
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
         result.format = Some(imported.history.format.to_string());
@@ -107,15 +112,20 @@ fn described(anomaly: &transactions::Anomaly, imported: &Imported<Recorded>) -> 
                 let client = imported.clients.show(recorded.transactions[step.from].client);
                 format!("{client} ran T{} before T{}", step.from, step.to)
             }
+            Dependency::RealTime if !recorded.timed => {
+                format!("T{} returned before T{} began", step.from, step.to)
+            }
             _ => step.sentence.clone(),
         },
     });
+    let cycle: Vec<Edge> = edges.collect();
+    let reasons: Vec<&str> = cycle.iter().map(|edge| edge.sentence.as_str()).collect();
     Anomaly {
         name: anomaly.name(),
-        sentence: anomaly.sentence.clone(),
+        sentence: if cycle.is_empty() { anomaly.sentence.clone() } else { reasons.join("; ") },
         lines: anomaly.transactions.iter().map(|txn| recorded.lines[*txn]).collect(),
         transactions: anomaly.transactions.clone(),
-        cycle: edges.collect(),
+        cycle,
     }
 }
 

@@ -45,7 +45,7 @@ pub use line::{Event, Kind, Process};
 pub use log::Log;
 pub(crate) use log::{is_event, without_colours};
 pub use nemesis::NemesisEvent;
-pub(crate) use operation::operations;
+pub(crate) use operation::{can_be_refused, operations};
 pub use pairs::{Ended, Pairs};
 pub(crate) use refusal::Refusal;
 pub(crate) use source::Events;

@@ -122,7 +122,7 @@ pub(super) fn describe(input: &Input, output: Option<&Output>) -> Phrase {
             }
         }
         Input::Cas { from, value, .. } => {
-            let rest = format!("{key} {} -> {}", shown(from.as_ref()), shown(Some(value)));
+            let rest = format!("key {key} from {} to {}", shown(from.as_ref()), shown(Some(value)));
             match output {
                 Some(Output::Swapped(false)) => Phrase { verb: "failed swap", past: "failed to swap", rest },
                 _ => Phrase { verb: "swap", past: "swapped", rest },

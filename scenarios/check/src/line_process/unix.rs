@@ -10,12 +10,13 @@ use rustix::io::{ioctl_fionbio, retry_on_intr};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::Deadline;
+use crate::supervisor::{Message, tell};
 
 /// The maximum length of a line, in bytes.
 const MAX_LINE: usize = 64 << 20;
 
 impl Deadline {
-    fn wait_for(self, pipe: &impl AsFd, event: PollFlags) -> io::Result<()> {
+    pub(crate) fn wait_for(self, pipe: &impl AsFd, event: PollFlags) -> io::Result<()> {
         let wait = || poll(&mut [PollFd::new(pipe, event)], Timespec::try_from(self.left()).ok().as_ref());
         if retry_on_intr(wait)? == 0 { Err(ErrorKind::TimedOut.into()) } else { Ok(()) }
     }
@@ -36,6 +37,7 @@ impl LineProcess {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
         // Python would keep its answers in a buffer.
         let mut child = command.env("PYTHONUNBUFFERED", "1").spawn()?;
+        tell(&Message::Started { group: child.id() });
         let input = child.stdin.take().expect("stdin is a pipe");
         let output = BufReader::new(child.stdout.take().expect("stdout is a pipe"));
         let process = LineProcess { child, input, output, partial: Vec::new() };
@@ -82,6 +84,7 @@ impl Drop for LineProcess {
     fn drop(&mut self) {
         // The group exists until its leader is waited for, so the id cannot be another's.
         _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
+        tell(&Message::Ended { group: self.child.id() });
         _ = self.child.wait();
     }
 }

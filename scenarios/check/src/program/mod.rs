@@ -72,7 +72,7 @@ impl CheckSpec {
         }
         let history = calls(&mut process, &declared, imported).map_err(CheckError::Program)?;
         let program = Program::new(process, declared);
-        let result = self.imported(source, history, AnyModel::Program(program.clone()));
+        let result = self.imported(source, history, AnyModel::Program(program.clone()), &[]);
         // After a failure, every step was taken for illegal, so the result means nothing.
         match program.failure() {
             None => result,

@@ -4,13 +4,16 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::io::{BufRead, Cursor, Read};
 
-use stormglass_checker::workloads::Operation;
-use stormglass_harness::internal::history::{CheckContext, Decision, HistoryNote, Producer, Recorder, check};
+use stormglass_checker::workloads::{self, Operation};
+use stormglass_harness::internal::history::{
+    CheckContext, Decision, HistoryNote, Producer, Recorder, check, line,
+};
 use stormglass_harness::internal::{CommandError, CommandResult, HISTORY_HEADER, print_json, print_line};
 
 use super::note::{FORMAT, HEADER, PREFIX};
 use super::verdict::UNFINISHED;
 use super::{End, Recording, Round};
+use crate::failed_write::CommentedFailure;
 use crate::result::{count, safe};
 use crate::source::open_argument;
 use crate::workloads::kind;
@@ -244,10 +247,17 @@ impl CheckSpec {
         // A model reads the file itself if it can, so that it can name lines.
         let is_verbatim =
             self.own_workload().is_none() && matches!(rules.convert(&history.operations), Cow::Borrowed(_));
+        let commented = |failed: &Operation| {
+            let mut unknown = failed.clone();
+            unknown.outcome = workloads::Outcome::Unknown;
+            CommentedFailure { line: failed.line, object: line::object(&unknown, &history.clients, rules) }
+        };
+        let failed = history.operations.iter().filter(|it| it.has_failed() && self.object_model().is_some());
+        let spec = CheckSpec { commented_failures: failed.map(commented).collect(), ..self.clone() };
         let mut run_checker = |operations: &[Operation]| {
             let result = match is_verbatim {
-                true => self.check_text(name, std::mem::take(&mut text)),
-                false => self.check_operations(rules, operations, &history.clients),
+                true => spec.check_text(name, std::mem::take(&mut text)),
+                false => spec.check_operations(rules, operations, &history.clients),
             };
             match result {
                 // There is no line if all operations have failed.
