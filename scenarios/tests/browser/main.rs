@@ -130,6 +130,24 @@ fn hostile_text_stays_text() {
     assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
 }
 
+#[test]
+fn every_operation_of_a_history_is_drawn_and_labelled() {
+    let Some(mut browser) = Browser::start() else { return };
+    let folder = tempfile::tempdir().expect("a folder");
+    // The first read is wrong already.
+    let read =
+        |n| format!(r#"{{"client":{},"op":"get","output":{n},"call":{n}0,"return":{n}5}}"#, n % 3) + "\n";
+    std::fs::write(folder.path().join("h"), (1..=30).map(read).collect::<String>()).expect("a file");
+    if stormglass(folder.path(), &["check", "h", "--model", "register", "--html", "page.html"]).is_none() {
+        return;
+    }
+    browser.open(&folder.path().join("page.html"));
+    for selector in [".span.operation", "text.label", ".steps .operation"] {
+        assert_eq!(browser.evaluate(&format!("document.querySelectorAll('{selector}').length")), 30);
+    }
+    assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
+}
+
 /// The HTML report for a checked history shows the operations and the conflicts between them.
 #[test]
 fn a_cycle_of_transactions_is_drawn() {

@@ -13,9 +13,6 @@ use super::{EmbeddedJson, document};
 /// The most characters of an operation.
 const LONGEST: usize = 240;
 
-/// The number of operations that are shown at first, if nothing is wrong.
-const FIRST_SHOWN: usize = 14;
-
 /// The maximum number of faults preceding a violation that are visible when the report opens.
 const FAULTS_SHOWN: usize = 3;
 
@@ -167,17 +164,13 @@ impl HistoryPage<'_> {
         let returns = |index: &usize| timeline.of.get(index).and_then(|(_, returned)| *returned);
         let last_of_clients = timeline.events.iter().rposition(|(_, index)| *index < self.first_fault);
         let end = wrong.iter().filter_map(returns).max().or(last_of_clients).unwrap_or(last);
-        let faults = self.latest_faults();
         let places = self.places(timeline);
         let mut steps = Vec::with_capacity(ranks.len() + 1);
         for (event, (_, index)) in timeline.events.iter().enumerate() {
             let (call, returned) = timeline.of[index];
             if call == event {
-                let is_shown =
-                    if wrong.is_empty() { ranks[index] < FIRST_SHOWN } else { wrong.contains(index) };
-                // The operations to show at first score above 3. The fraction orders each group by rank.
-                let score = if is_shown || faults.contains(index) { 3.0 } else { 2.0 }
-                    + 1.0 / (1.0 + ranks[index] as f32);
+                // A long history shows the operations with the highest scores first.
+                let score = if wrong.contains(index) { 3.0 } else { 2.0 } + 1.0 / (1.0 + ranks[index] as f32);
                 let step = StepData { score, wrong: wrong.contains(index), ..self.step(*index) };
                 let (last, place) = (returned.unwrap_or(last), places.get(index).copied());
                 steps.push(StepData { first: call, last, node: column(*index), place, ..step });
@@ -234,6 +227,7 @@ impl HistoryPage<'_> {
         facts.extend(before.map(|(_, _, why)| ("comes first", why.clone())));
         StepData {
             text: format!("{client}: {}{result}", cut(text, LONGEST)),
+            short: format!("{}{}", cut(text, LONGEST), if result.is_empty() { "" } else { " ?" }),
             look: if is_fault { "fault" } else { "operation" },
             facts,
             ..StepData::default()

@@ -2,6 +2,8 @@
 
 // With more nodes, only those have a line that take part in a step in the report.
 const MOST_COLUMNS = 16;
+// The most pixels for one client of a history.
+const WIDEST_CLIENT = 260;
 
 // Returns the nodes from left to right: clients, servers, and the test where it takes part.
 function drawnNodes(view) {
@@ -23,10 +25,13 @@ function draw(view) {
   view.rows = makeRows(view);
   const width = view.story.clientWidth, nodes = drawnNodes(view);
   const share = width < 640 ? Math.max(0.5, Math.min(0.62, 1 - nodes.length * 30 / width)) : Math.max(0.4, Math.min(0.68, 1 - nodes.length * 62 / width));
-  const margin = Math.min(1000, Math.max(width < 640 ? 0 : 250, width * share)), room = width - margin - 14;
-  view.columns = new Map(nodes.map((node, n) => [node, (n + 0.4) * room / nodes.length]));
-  view.space = room / nodes.length;
   view.list.replaceChildren(...view.rows.map(row => row.item = rowItem(view, row)));
+  const widest = Math.min(1000, Math.max(width < 640 ? 0 : 250, width * share));
+  const margin = data.is_history ? Math.min(widest, operationsWidth(view)) : widest, room = width - margin - 14;
+  view.space = data.is_history ? Math.min(room / nodes.length, WIDEST_CLIENT) : room / nodes.length;
+  // The bars of a history have their labels on the right.
+  const indent = data.is_history ? Math.min(28, 0.4 * view.space) : 0.4 * view.space;
+  view.columns = new Map(nodes.map((node, n) => [node, indent + n * view.space]));
   for (const row of view.rows) row.item.style.width = `${margin}px`;
   for (const row of view.rows) row.height = row.item.offsetHeight;
   place(view);
@@ -36,6 +41,12 @@ function draw(view) {
   drawNames(view, room, width);
   paint(view, room);
   if (focused) view.rows.find(row => row.step === focused)?.item.firstChild.focus({ preventScroll: true });
+}
+
+// Returns the width that the rows of a history's operations need, so that the bars can begin right next to them.
+function operationsWidth(view) {
+  const items = view.rows.filter(({ step }) => step?.look === 'operation').map(row => row.item);
+  return Math.max(300, ...items.map(item => item.offsetWidth + 2));
 }
 
 function drawNames(view, room, width) {
@@ -49,16 +60,17 @@ function drawNames(view, room, width) {
 }
 
 function paint(view, room) {
-  const layers = { back: element('g'), middle: element('g'), front: element('g') };
+  const layers = { back: element('g'), middle: element('g'), front: element('g'), labels: element('g') };
   paintUnknown(view, layers);
   for (const x of view.columns.values()) layers.back.append(element('line', { x1: x, y1: 0, x2: x, y2: view.height - 24, class: 'life' }));
-  paintSpans(view, layers);
+  if (data.is_history) paintOperations(view, layers);
+  else paintSpans(view, layers);
   for (const { step } of view.rows) if (step) paintStep(view, layers, step, room);
   paintChain(view, layers);
   paintOrder(view, layers);
   paintCycle(view, layers);
   view.picture.setAttribute('height', view.height);
-  view.picture.replaceChildren(layers.back, layers.middle, layers.front);
+  view.picture.replaceChildren(layers.back, layers.middle, layers.front, layers.labels);
 }
 
 // Shades what happened on other nodes and had not reached the one that decided.
@@ -115,6 +127,19 @@ function paintSpans(view, { back, front }) {
   }
 }
 
+// Draws each row of a history as a bar, with its label at the height of the row.
+function paintOperations(view, { back, labels }) {
+  for (const { step } of view.rows) {
+    const x = view.columns.get(step?.node);
+    if (x === undefined || step.look === 'violation') continue;
+    const top = y(view, step.first), height = Math.max(y(view, step.last) - top, 6), kind = `span ${step.look} ${step.wrong ? 'contradicts' : ''}`;
+    back.append(element('rect', { x: x - 6, y: top, width: 12, height, rx: 3, class: kind, click: () => pick(view, step) }, element('title', {}, step.text)));
+    const text = label(view, x, 11, top + 4, step.short);
+    text.classList.add(step.wrong ? 'of-wrong' : 'of-operation');
+    labels.append(text);
+  }
+}
+
 // Returns a text to the right of a column, as much as fits there.
 function label(view, x, distance, y, text) {
   const room = Math.min(view.space, view.picture.width.baseVal.value - x + 20), most = Math.floor((room - distance - 4) / 5.8);
@@ -166,7 +191,7 @@ function paintOrder(view, { front }) {
 
 // Draws why operations must come before others, as arrows from one to the next.
 function paintCycle(view, { front }) {
-  const at = event => { const { first, last, node } = stepOf(view, event); return { x: view.columns.get(node), y: (y(view, first) + y(view, Math.min(last, view.run.end))) / 2 }; };
+  const at = event => { const { first, last, node } = stepOf(view, event); return { x: view.columns.get(node), y: (y(view, first) + y(view, Math.min(last, view.last))) / 2 }; };
   for (const [from, to, why] of view.run.cycle || []) {
     const [a, b] = [at(from), at(to)];
     if (a.x === undefined || b.x === undefined) continue;

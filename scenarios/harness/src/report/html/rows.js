@@ -11,8 +11,11 @@ function newView(run, root) {
   view.names = root.querySelector('.names');
   view.story = root.querySelector('.story');
   view.delay = usualDelay(run);
-  const worthy = run.steps.filter(step => step.score >= (data.is_history || !data.failed ? LEAST_SCORE : LEAST_SCORE / 3));
-  choose(view, AT_FIRST, worthy.length < 6 ? run.steps.filter(step => step.score > 0) : worthy);
+  // The last event that is drawn. A run is drawn up to its failure, and a history as a whole.
+  view.last = data.is_history ? run.events.at.length - 1 : run.end;
+  const worthy = run.steps.filter(step => step.score >= (data.failed ? LEAST_SCORE / 3 : LEAST_SCORE));
+  if (data.is_history) choose(view, AT_MOST, run.steps);
+  else choose(view, AT_FIRST, worthy.length < 6 ? run.steps.filter(step => step.score > 0) : worthy);
   return view;
 }
 
@@ -97,7 +100,7 @@ function place(view) {
     const { first, last, look, messages } = row.step;
     points.push({ event: first, row, fold: view.rows[n - 1]?.fold && view.rows[n - 1] });
     const inner = messages ? messages.flatMap(m => [m.sent, m.arrived ?? -1, m.lost ?? -1]) : look === 'operation' || look === 'call' || look === 'fault' ? [last] : [];
-    for (const event of inner) if (event > first && event <= view.run.end) points.push({ event });
+    for (const event of inner) if (event > first && event <= view.last) points.push({ event });
   });
   points.sort((a, b) => a.event - b.event || (a.row ? 0 : 1) - (b.row ? 0 : 1));
   let top = 6, free = 0, now = points.length ? at[points[0].event] : 0;

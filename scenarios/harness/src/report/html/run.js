@@ -60,12 +60,19 @@ function head() {
   if (data.waits.length && !data.cluster) fact('Waiting', longList(data.waits.map(wait => element('li', {}, wait)), 3, 'more task'));
   if (data.silence && !data.cluster) fact('Cut off', element('span', { class: 'unheard' }, data.silence, '. The run passes if the messages arrive. Missed events are shaded.'));
   if (run.cycle) fact('Because', ...run.cycle.map(([from, , why]) => element('div', {}, element('button', { class: 'chip', click: () => reveal(view, stepOf(view, from)) }, why))));
+  else if (data.is_history && data.failed) contradiction(view);
   if (data.decision) decision(view);
   for (const remark of data.remarks) fact('Note', remark);
   if (run.left_out && !data.cluster) fact('Shortened', `${count(run.events.at.length)} of ${count(run.total)} events are on this page: those that matter most, and those nearest to the ${data.failed ? 'failure' : 'end'}.`);
   if (data.replay) fact('Replay', element('code', {}, data.replay));
   if (data.debug) fact('Debug', element('code', {}, data.debug));
   legend(run);
+}
+
+// Links to the last operations that contradict each other, which may be far down in a history.
+function contradiction(view) {
+  const chips = view.run.steps.filter(step => step.wrong).slice(-6).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
+  if (chips.length) fact('Go to', ...chips);
 }
 
 // Lists the dead connections and uncaught exceptions, and folds those that are probably harmless.
@@ -132,6 +139,6 @@ if (views[1]) {
   views[1].root.hidden = !data.hides_other;
   toggleOther();
 } else drawAll();
-fit(views[0]);
+if (!data.is_history) fit(views[0]);
 openLink();
 document.documentElement.dataset.ready = 'yes';
