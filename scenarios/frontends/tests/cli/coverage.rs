@@ -18,6 +18,7 @@ pub(crate) const TESTS: &[Test] = &[
         "coverage::killed_processes_are_covered_and_no_run_changes",
         killed_processes_are_covered_and_no_run_changes,
     ),
+    ("coverage::own_folders_and_closures_are_kept", own_folders_and_closures_are_kept),
     ("coverage::shards_merge_their_coverage", shards_merge_their_coverage),
     ("coverage::a_killed_campaign_keeps_its_coverage", a_killed_campaign_keeps_its_coverage),
     ("coverage::programs_without_coverage_are_named", programs_without_coverage_are_named),
@@ -81,6 +82,34 @@ fn killed_processes_are_covered_and_no_run_changes() {
         assert_eq!(covered["never_tested"][0]["name"], "compact");
         assert_eq!(fs::read_dir(folder.join("findings")).unwrap().count(), 0);
     }
+}
+
+fn own_folders_and_closures_are_kept() {
+    let Some(folder) = server("-g") else { return };
+    let folder = folder.path();
+    let own = ["registry/src", "git/checkouts", "vendor/billing", "team@vienna", "rustlib", "lib/gcc"];
+    let foreign =
+        ["registry/src/index.crates.io-1949cf8c6b5b557f/a-1.0.0", "example.com/b@v1.2.3", "vendor/c"];
+    let mut compiler = Command::new("c++");
+    for (number, name) in own.iter().chain(&foreign).enumerate() {
+        fs::create_dir_all(folder.join(name)).unwrap();
+        fs::write(folder.join(name).join("f.cpp"), format!("int f{number}() {{ return 1; }}")).unwrap();
+        compiler.arg(format!("{name}/f.cpp"));
+    }
+    fs::write(folder.join("vendor/c/.cargo-checksum.json"), "{}").unwrap();
+    let main = "#include <unistd.h>
+        int main(int count, char **) {
+            auto often = [] { sleep(1); };
+            auto never = [] { sleep(2); };
+            write(1, \"serving\\n\", 8);
+            for (;;) count < 9 ? often() : never();
+        }";
+    fs::write(folder.join("main.cpp"), main).unwrap();
+    finish(compiler.args(["-g", "-o", "server", "main.cpp"]).current_dir(folder)).code(0);
+    call(folder, "fuzz s.toml --from 0 --seeds 1 --coverage c.info").code(0).stdout("2 of 9 functions ran");
+    let lcov = fs::read_to_string(folder.join("c.info")).unwrap();
+    assert!(own.iter().all(|name| lcov.contains(&format!("{name}/f.cpp"))), "{lcov}");
+    assert!(lcov.contains("FNDA:0,operator() at line 4"), "{lcov}");
 }
 
 fn shards_merge_their_coverage() {

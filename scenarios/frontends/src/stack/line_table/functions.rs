@@ -69,8 +69,42 @@ impl Functions {
 
     pub(super) fn finish(self, reader: &Reader<'_>) -> Vec<SourceFunction> {
         let entered = self.0.into_iter().filter(|(_, code)| !code.entries.is_empty());
-        entered.filter_map(|(origin, code)| reader.function(origin, code)).collect()
+        with_distinct_names(entered.filter_map(|(origin, code)| reader.function(origin, code)).collect())
     }
+}
+
+/// A function whose name may also be that of others in its file.
+struct Described {
+    function: SourceFunction,
+    column: Option<u64>,
+    /// Whether all functions of this name are copies of one, whichever line their code begins on.
+    has_unique_name: bool,
+}
+
+impl Described {
+    fn place(&self) -> String {
+        let line = self.function.line;
+        self.column.map_or_else(|| format!("line {line}"), |column| format!("line {line}:{column}"))
+    }
+}
+
+/// Adds the place to each name that several functions of a file have, as closures and private overloads do. Coverage
+/// merges the functions of one name.
+fn with_distinct_names(mut all: Vec<Described>) -> Vec<SourceFunction> {
+    all.sort_by(|one, other| {
+        one.function.file.cmp(&other.function.file).then_with(|| one.function.name.cmp(&other.function.name))
+    });
+    let are_namesakes = |one: &Described, next: &Described| {
+        one.function.file == next.function.file && one.function.name == next.function.name
+    };
+    for namesakes in all.chunk_by_mut(are_namesakes) {
+        if namesakes[1..].iter().any(|it| !it.has_unique_name && it.place() != namesakes[0].place()) {
+            for described in namesakes {
+                described.function.name = format!("{} at {}", described.function.name, described.place());
+            }
+        }
+    }
+    all.into_iter().map(|it| it.function).collect()
 }
 
 impl Unit<'_> {
@@ -118,7 +152,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Describes a function, if its source file is covered.
-    fn function(&self, origin: DebugInfoOffset, code: Code) -> Option<SourceFunction> {
+    fn function(&self, origin: DebugInfoOffset, code: Code) -> Option<Described> {
         let chain = std::iter::successors(self.locate(origin), |Located { unit, entry }| {
             let names = [gimli::DW_AT_abstract_origin, gimli::DW_AT_specification];
             self.locate(names.into_iter().find_map(|name| unit.reference(entry, name))?)
@@ -147,12 +181,16 @@ impl<'a> Reader<'a> {
         let name = self.dwarf.attr_string(&unit.dwarf, name).ok()?.to_string_lossy();
         // A short name of C, such as `f`, would be demangled as a type.
         let name = if name.starts_with('_') { addr2line::demangle_auto(name, None) } else { name };
-        Some(SourceFunction {
+        // Demangling removes the hash in which the closures of a Rust function differ.
+        let has_unique_name = attribute(gimli::DW_AT_linkage_name).is_some() && !name.contains("{{closure}}");
+        let column = attribute(gimli::DW_AT_decl_column).and_then(|(_, it)| it.udata_value());
+        let function = SourceFunction {
             name: name.into_owned(),
             file,
             line,
             lines: lines.len().max(1) as u32,
             entries: code.entries,
-        })
+        };
+        Some(Described { function, column, has_unique_name })
     }
 }
