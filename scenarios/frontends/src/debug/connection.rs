@@ -17,7 +17,7 @@ use stormglass_harness::internal::CommandError;
 use stormglass_sim::process::Exit;
 use stormglass_sim::process::debugger::Ending;
 
-use super::navigator::{Cause, Stop};
+use super::navigator::Cause;
 use super::target::{ResumeMode, Session, tid_of};
 
 type StopReason = MultiThreadStopReason<u64>;
@@ -105,7 +105,6 @@ fn travel(session: &mut Session, link: &mut Link) -> io::Result<StopReason> {
     let is_interrupted =
         || !link.input.buffer().is_empty() || is_readable(link.input.get_ref(), Duration::ZERO);
     let Session { timeline, traps, resume, motion, .. } = session;
-    let process = timeline.stop.process;
     match *motion {
         ResumeMode::Forward if timeline.resume(resume.clone(), traps.clone(), &is_interrupted) => {}
         ResumeMode::Forward => {
@@ -123,17 +122,22 @@ fn travel(session: &mut Session, link: &mut Link) -> io::Result<StopReason> {
         timeline.stop.cause = Cause::Interrupt;
     }
     let stop = &session.timeline.stop;
-    if stop.process != process || matches!(stop.cause, Cause::End(_) | Cause::Interrupt) {
+    let is_elsewhere = stop.process != session.announced && stop.cause != Cause::EarlierProcess;
+    if is_elsewhere || matches!(stop.cause, Cause::End(_) | Cause::Interrupt) {
         link.print(&session.whereabouts());
+        session.announced = stop.process;
     }
-    Ok(reason(stop))
+    Ok(reason(session))
 }
 
-fn reason(stop: &Stop) -> StopReason {
+fn reason(session: &Session) -> StopReason {
+    let stop = &session.timeline.stop;
     let tid = tid_of(&stop.threads[0]);
     let by = |signal| StopReason::SignalWithThread { tid, signal };
     match stop.cause {
         Cause::Arrival => by(Signal::SIGTRAP),
+        Cause::Breakpoint if session.is_at_hardware_breakpoint() => StopReason::HwBreak(tid),
+        Cause::EarlierProcess => StopReason::Library(tid),
         Cause::Breakpoint => StopReason::SwBreak(tid),
         Cause::Watchpoint(addr) => StopReason::Watch { tid, kind: WatchKind::Write, addr },
         Cause::Interrupt => by(Signal::SIGINT),

@@ -21,7 +21,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use stormglass_harness::internal::{
-    CommandError, DebugRequest, RunResult, print_note, printable, shell_word,
+    CommandError, DebugRequest, RunResult, print_note, printable, shell_word, warn_of_missing_lines,
 };
 
 use self::symbols::Symbols;
@@ -46,6 +46,10 @@ pub(crate) fn serve(mut request: DebugRequest<'_>) -> Result<RunResult, CommandE
     let timeline = Timeline::start(request.run, &choice, request.at)?;
     let mut session = Session::new(timeline, symbols.program.clone());
     print_note(session.whereabouts());
+    warn_of_missing_lines(
+        &symbols.program,
+        "Build it with `-g`, or with Cargo's `debug = true`, and do not strip it.",
+    );
     if !choice.others.is_empty() {
         print_note(printable(&format!("`--process` chooses another process: {}", choice.others.join(", "))));
     }

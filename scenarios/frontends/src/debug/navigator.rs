@@ -36,6 +36,8 @@ pub(super) enum Cause {
     Watchpoint(u64),
     Interrupt,
     End(Ending),
+    /// The way back has reached the end of an earlier process, whose libraries the debugger must read before it continues.
+    EarlierProcess,
     /// There is nothing earlier to go back to.
     Beginning,
 }
@@ -180,7 +182,8 @@ impl Navigator {
             Goal::Position { target, .. } => {
                 let has_arrived = self.position.turn >= target.turn && self.awaited().is_none();
                 // A write lies before this position, and a breakpoint does not.
-                if let Some(cause) = breakpoint.filter(|_| !has_arrived).or(watchpoint) {
+                let passed = end.map(|_| Cause::EarlierProcess).or(breakpoint);
+                if let Some(cause) = passed.filter(|_| !has_arrived).or(watchpoint) {
                     self.note_hit(cause);
                 }
                 has_arrived.then_some(Cause::Arrival)

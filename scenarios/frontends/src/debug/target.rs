@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 
+use gdbstub::arch::Registers;
 use gdbstub::common::{Pid, Signal, Tid};
 use gdbstub::target::ext::auxv::{Auxv, AuxvOps};
 use gdbstub::target::ext::base::BaseOps;
@@ -13,14 +14,15 @@ use gdbstub::target::ext::base::multithread::{
 };
 use gdbstub::target::ext::base::reverse_exec::{ReverseCont, ReverseContOps, ReverseStep, ReverseStepOps};
 use gdbstub::target::ext::breakpoints::{
-    Breakpoints, BreakpointsOps, HwWatchpoint, HwWatchpointOps, SwBreakpoint, SwBreakpointOps, WatchKind,
+    Breakpoints, BreakpointsOps, HwBreakpoint, HwBreakpointOps, HwWatchpoint, HwWatchpointOps, SwBreakpoint,
+    SwBreakpointOps, WatchKind,
 };
 use gdbstub::target::ext::exec_file::{ExecFile, ExecFileOps};
 use gdbstub::target::ext::monitor_cmd::{ConsoleOutput, MonitorCmd, MonitorCmdOps, outputln};
 use gdbstub::target::ext::thread_extra_info::{ThreadExtraInfo, ThreadExtraInfoOps};
 use gdbstub::target::{Target, TargetError, TargetResult};
 use stormglass_harness::internal::printable;
-use stormglass_sim::process::debugger::{Ending, ThreadRegisters, Traps};
+use stormglass_sim::process::debugger::{Ending, ProcessId, ThreadRegisters, Traps};
 
 use super::navigator::{Cause, Resume, Stop};
 use super::registers::{Amd64, RegisterFile};
@@ -42,6 +44,10 @@ pub(super) struct Session {
     pub(super) traps: Traps,
     pub(super) motion: ResumeMode,
     pub(super) resume: Resume,
+    /// The process that the user was last told about.
+    pub(super) announced: ProcessId,
+    /// The breakpoints of `hbreak`. They are also in `traps`, and work like all others.
+    hardware_breakpoints: Vec<u64>,
     /// The threads that the last request to continue has named.
     named_threads: Vec<i32>,
     program: PathBuf,
@@ -67,7 +73,20 @@ fn remove<T: PartialEq>(items: &mut Vec<T>, item: &T) -> bool {
 impl Session {
     pub(super) fn new(timeline: Timeline, program: PathBuf) -> Session {
         let (traps, resume, named_threads) = Default::default();
-        Session { timeline, traps, motion: ResumeMode::Forward, resume, named_threads, program }
+        Session {
+            announced: timeline.stop.process,
+            timeline,
+            traps,
+            motion: ResumeMode::Forward,
+            resume,
+            hardware_breakpoints: Vec::new(),
+            named_threads,
+            program,
+        }
+    }
+
+    pub(super) fn is_at_hardware_breakpoint(&self) -> bool {
+        self.hardware_breakpoints.contains(&RegisterFile::of(&self.timeline.stop.threads[0]).pc())
     }
 
     /// Says where the run has stopped, and why if the process ends there.
@@ -231,6 +250,10 @@ impl Breakpoints for Session {
         Some(self)
     }
 
+    fn support_hw_breakpoint(&mut self) -> Option<HwBreakpointOps<'_, Self>> {
+        Some(self)
+    }
+
     fn support_hw_watchpoint(&mut self) -> Option<HwWatchpointOps<'_, Self>> {
         Some(self)
     }
@@ -244,6 +267,17 @@ impl SwBreakpoint for Session {
 
     fn remove_sw_breakpoint(&mut self, address: u64, _: usize) -> TargetResult<bool, Self> {
         Ok(remove(&mut self.traps.breakpoints, &address))
+    }
+}
+
+impl HwBreakpoint for Session {
+    fn add_hw_breakpoint(&mut self, address: u64, kind: usize) -> TargetResult<bool, Self> {
+        self.hardware_breakpoints.push(address);
+        self.add_sw_breakpoint(address, kind)
+    }
+
+    fn remove_hw_breakpoint(&mut self, address: u64, kind: usize) -> TargetResult<bool, Self> {
+        Ok(remove(&mut self.hardware_breakpoints, &address) && self.remove_sw_breakpoint(address, kind)?)
     }
 }
 

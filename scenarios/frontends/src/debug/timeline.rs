@@ -106,7 +106,8 @@ impl Timeline {
         true
     }
 
-    /// Goes back to the last breakpoint that was reached, or to just before the last change of watched memory.
+    /// Goes back to the last breakpoint that was reached, to just before the last change of watched memory, or to the end
+    /// of the previous process.
     pub(super) fn reverse_continue(&mut self, traps: Traps) -> io::Result<()> {
         self.repeat_until(self.stop.position.clone(), None, traps)?;
         match self.stop.passed.last_hit.take() {
@@ -114,7 +115,8 @@ impl Timeline {
                 let before = self.before(position, None)?;
                 self.go_back(before, cause)
             }
-            hit => self.go_back(hit.map(|it| it.position), Cause::Breakpoint),
+            Some(Hit { position, cause }) => self.go_back(Some(position), cause),
+            None => self.go_back(None, Cause::Beginning),
         }
     }
 

@@ -172,10 +172,15 @@ fn guesses() {
         ("replay findings", 1),
         ("replay rough/panics:7 rough/holds:1", 1),
         ("fuzz rough/panics:7", 1),
+        ("minimize rough/panics:7 --budget 2", 1),
+        ("fuzz rough/holds --seeds 2 --format json", 0),
+        ("fuzz rough/holds --seeds 2 --procs=1", 0),
+        ("run rough/holds:1 --output report.html", 0),
     ] {
         let said = call(folder.path(), line).code(64).stderr("try:");
         call(folder.path(), said.err.split_once("try:     rough ").unwrap().1).code(code);
     }
+    call(folder.path(), "fuzz rough/holds --seeds 2 --timeout 1m").code(0).stderr("--timeout limits one run");
 }
 
 fn help_width() {

@@ -18,6 +18,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("debugging::gdb_follows_a_restart_to_the_planted_line", gdb_follows_a_restart_to_the_planted_line),
     ("debugging::a_watchpoint_leads_back_to_the_write", a_watchpoint_leads_back_to_the_write),
     ("debugging::every_hit_is_seen_once_in_both_directions", every_hit_is_seen_once_in_both_directions),
+    ("debugging::libraries_survive_the_way_back", libraries_survive_the_way_back),
+    ("debugging::missing_debug_information_is_named", missing_debug_information_is_named),
     ("debugging::a_rust_executable_is_debugged_too", a_rust_executable_is_debugged_too),
     ("debugging::another_debugger_connects_and_cannot_write", another_debugger_connects_and_cannot_write),
     ("debugging::an_image_has_its_own_symbols", an_image_has_its_own_symbols),
@@ -141,6 +143,23 @@ fn every_hit_is_seen_once_in_both_directions() {
     let forth = (0..9).map(|hit| format!("hit {}.{}", hit / 3, hit % 3));
     let seen = Vec::from_iter(ran.out.lines().filter(|line| line.starts_with("hit ")));
     assert_eq!(seen, Vec::from_iter(forth.clone().chain(forth.rev())), "{}{}", ran.out, ran.err);
+}
+
+fn libraries_survive_the_way_back() {
+    let Some(folder) = c_server() else { return };
+    // Nothing has slept since the restart, so the last call is one of the first process.
+    let commands = "hbreak main; continue; continue; delete; break usleep; reverse-continue; backtrace";
+    let ran = debug(&folder, "--node db2 --at 0.5s", commands);
+    assert_in_order(&ran, &["SIGKILL", "Breakpoint 1, main", "Breakpoint 2, ", "in work"]);
+}
+
+fn missing_debug_information_is_named() {
+    let Some(folder) = c_server() else { return };
+    let notes =
+        || finish(command(folder.path(), "debug s.toml:1 --node db1 --").args(batch("backtrace"))).err;
+    assert!(!notes().contains("no debug information"));
+    finish(Command::new("cc").args(["-pthread", "-o", "server", "server.c"]).current_dir(&folder)).code(0);
+    assert!(notes().contains("server has no debug information"));
 }
 
 fn a_rust_executable_is_debugged_too() {

@@ -11,6 +11,7 @@ use stormglass_sim::guard;
 use stormglass_sim::process::debugger;
 
 use super::debug_files::DebugFiles;
+use super::debug_info::warn_of_missing_lines;
 use super::run_text::describe;
 use super::subject::{RunArgs, SelectedRun};
 use super::{CommandResult, select};
@@ -181,7 +182,13 @@ impl DebugCommand {
         if !self.has_moment() && !self.gdb.iter().any(|argument| argument == "run") {
             gdb.args(["-ex", "run"]);
         }
-        pass_arguments(gdb.arg("--args").arg(std::env::current_exe()?), &arguments);
+        let program = std::env::current_exe()?;
+        warn_of_missing_lines(
+            &program,
+            "Build it in Cargo's default profile (`cargo build`, `cargo test` or `cargo install --debug`), or set \
+             `debug = true` in the profile that you use.",
+        );
+        pass_arguments(gdb.arg("--args").arg(program), &arguments);
         Ok(CommandError::no_gdb(&os::exec(&mut gdb)))
     }
 

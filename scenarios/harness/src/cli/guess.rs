@@ -6,8 +6,9 @@ use std::sync::OnceLock;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
+use super::synonyms;
 use crate::report;
-use crate::support::shell_word;
+use crate::support::{print_note, shell_word};
 
 /// The commands whose options people confuse.
 const RELATED: [&str; 3] = ["run", "replay", "fuzz"];
@@ -29,11 +30,23 @@ pub(super) fn suggestion(words: &[String]) -> String {
     format!("\n  try:     {}", report::command(&words.join(" ")))
 }
 
+/// Says what `fuzz --timeout` does, since other tools end the whole campaign with it.
+pub(super) fn warn_of_timeout() {
+    let has = |option: &str| typed().iter().any(|word| word.split('=').next() == Some(option));
+    if typed().first().is_some_and(|name| name == "fuzz") && has("--timeout") && !has("--time") {
+        print_note("--timeout limits one run, as --cpu-limit does; --time limits the whole campaign");
+    }
+}
+
 /// Returns a message to print in place of clap's, if another command line is a likely fit.
 pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> {
     let (name, arguments) = typed().split_first()?;
-    let unknown = error.get(ContextKind::InvalidArg)?.to_string();
     let mut words = typed().to_vec();
+    if error.kind() == ErrorKind::InvalidSubcommand {
+        words[0] = synonyms::command(root, name)?.to_owned();
+        return Some(format!("there is no command {}{}", shell_word(name), suggestion(&words)));
+    }
+    let unknown = error.get(ContextKind::InvalidArg)?.to_string();
     if error.kind() == ErrorKind::MissingRequiredArgument && unknown == "<RUN>" && !arguments.is_empty() {
         words.insert(1, "STORY".to_owned());
         return Some(format!(
@@ -44,13 +57,17 @@ pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> 
     if error.kind() != ErrorKind::UnknownArgument {
         return None;
     }
-    // The values of these options are positional. For any other option, look for a related command that has it.
+    // The values of these options are positional. For any other option, look for a related command that has it, and
+    // then for a synonym.
     if ["--story", "--system", "--finding", "--file"].contains(&&*unknown) {
         words.remove(words.iter().position(|word| *word == unknown)?);
     } else {
         let fits = |other: &&Command| arguments.iter().all(|word| accepts(other, word));
         let others = RELATED.iter().filter(|other| RELATED.contains(&&**name) && *other != name);
-        words[0] = others.filter_map(|other| root.find_subcommand(other)).find(fits)?.get_name().to_owned();
+        match others.filter_map(|other| root.find_subcommand(other)).find(fits) {
+            Some(other) => other.get_name().clone_into(&mut words[0]),
+            None => synonyms::replace_option(root.find_subcommand(name)?, &unknown, &mut words)?,
+        }
     }
     Some(format!("{} has no option {}{}", shell_word(name), shell_word(&unknown), suggestion(&words)))
 }

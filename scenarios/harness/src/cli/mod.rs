@@ -6,6 +6,7 @@ mod campaign_pages;
 pub(crate) mod confirm;
 mod debug;
 mod debug_files;
+pub(crate) mod debug_info;
 mod determinism;
 mod explain;
 mod explore;
@@ -35,6 +36,7 @@ pub(crate) mod second_run;
 mod select;
 mod shrink;
 pub(crate) mod subject;
+mod synonyms;
 mod trace_diff;
 
 use std::ffi::OsString;
@@ -145,7 +147,7 @@ fn parse_after(
     guess::remember(&words);
     let mut command = help::grouped(command);
     let parsed = command.try_get_matches_from_mut(program.into_iter().chain(help::forwarded(words)));
-    parsed.map_err(|error| match guess::correction(&command, &error) {
+    parsed.inspect(|_| guess::warn_of_timeout()).map_err(|error| match guess::correction(&command, &error) {
         Some(text) => {
             print_note(text);
             USAGE

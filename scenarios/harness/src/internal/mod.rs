@@ -7,6 +7,7 @@ pub use crate::campaign::{
     Limits, TimeBudget, Workers, cores, seed_of, write_atomically, write_below, write_private,
 };
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
+pub use crate::cli::debug_info::warn_of_missing_lines;
 pub use crate::cli::fuzz::FuzzCommand;
 pub use crate::cli::html::{run_with_trace, save, write_page};
 pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, output_or, write_output};
