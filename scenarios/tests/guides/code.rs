@@ -171,3 +171,32 @@ fn readme_of_the_simulator() {
     });
     assert_eq!(outcome.unwrap(), 3);
 }
+
+mod from_turmoil {
+    use std::time::Duration;
+    use stormglass::Stage;
+    use stormglass_sim::net::{TcpListener, TcpStream};
+    use stormglass_sim::time::timeout;
+
+    async fn serve() -> std::io::Result<()> {
+        let listener = TcpListener::bind("0.0.0.0:80").await?;
+        loop {
+            listener.accept().await?;
+        }
+    }
+
+    async fn connects() -> bool {
+        matches!(timeout(Duration::from_secs(5), TcpStream::connect("server:80")).await, Ok(Ok(_)))
+    }
+
+    #[stormglass::story(edition = 2)]
+    async fn a_partition_prevents_connections(stage: Stage) {
+        let world = stage.world();
+        let server = world.node("server", serve);
+        let client = world.node("client", std::future::pending::<()>);
+        world.partition(&[client], &[server]);
+        assert!(!world.spawn_on(client, connects()).await.unwrap());
+        world.heal();
+        assert!(world.spawn_on(client, connects()).await.unwrap());
+    }
+}
