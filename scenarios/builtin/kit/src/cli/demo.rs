@@ -97,9 +97,7 @@ impl Demo {
         }
         show(&replay, verdict)?;
 
-        heading(
-            "\n4. Check that history without the simulator. It omits probes that follow the final reads",
-        )?;
+        heading("\n4. Check that history without the simulator. It ends with the final reads")?;
         show(&["check", &history], verdict)?;
 
         heading("\n5. Shrink the run to the faults and operations that the failure needs")?;
