@@ -25,6 +25,17 @@ pub(super) enum Protocol {
     Chain,
 }
 
+/// The faults and the edition of a bug's story.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Faults {
+    /// All that the servers tolerate, before edition 3.
+    Listed,
+    /// The defaults before edition 3.
+    Default,
+    /// The defaults of edition 3.
+    Latest,
+}
+
 pub(super) struct Bug {
     pub(super) set: Set,
     pub(super) protocol: Protocol,
@@ -98,19 +109,19 @@ impl Bug {
     }
 
     /// Empties `folder`, and builds the server in it. Returns the arguments that name its story.
-    pub(super) fn prepare(&self, folder: &Path, has_default_faults: bool) -> Result<Vec<String>, String> {
+    pub(super) fn prepare(&self, folder: &Path, faults: Faults) -> Result<Vec<String>, String> {
         let failed = |error: io::Error| format!("{}: {error}", self.name());
         _ = fs::remove_dir_all(folder);
         fs::create_dir_all(folder).map_err(failed)?;
         let Some(server) = self.server() else {
             let story = format!("{:?}/{}", self.protocol, if self.members == 3 { "three" } else { "five" });
-            let story = if has_default_faults { story + "_default" } else { story };
+            let story = story + ["", "_default", "_latest"][faults as usize];
             let bug = (self.set != Set::Controls).then(|| format!("--bug={}", self.id));
             return Ok([story.to_lowercase()].into_iter().chain(bug).collect());
         };
         let mut compiler = Command::new("cc");
         compiler.args(["-O1", "-w", "-static", "-pthread", "-o", server.program]).current_dir(folder);
-        compiler.args(self.write(&server, folder, has_default_faults).map_err(failed)?);
+        compiler.args(self.write(&server, folder, faults).map_err(failed)?);
         match compiler.status().map_err(failed)?.success() {
             true => Ok(vec!["story.toml".to_owned()]),
             false => Err(format!("{}: the server does not compile", self.name())),
@@ -118,17 +129,18 @@ impl Bug {
     }
 
     /// Writes the story and the sources with this bug. Returns the files to compile.
-    fn write(&self, server: &Server, folder: &Path, has_default_faults: bool) -> io::Result<Vec<PathBuf>> {
+    fn write(&self, server: &Server, folder: &Path, faults: Faults) -> io::Result<Vec<PathBuf>> {
         let planted = if self.mutation.is_some() { "none" } else { &self.id };
         let mut story = fs::read_to_string(server.folder.join("story.toml"))?
             .replace("BUG = \"none\"", &format!("BUG = \"{planted}\""))
             .replace("count = 3", &format!("count = {}", self.members))
             .replace("max-down = 3", &format!("max-down = {}", self.members));
-        if let Some((before, rest)) = story.split_once("kinds = [").filter(|_| has_default_faults) {
+        if let Some((before, rest)) = story.split_once("kinds = [").filter(|_| faults != Faults::Listed) {
             let after = rest.split_once(']').map_or(rest, |(_, after)| after);
             story = [before, after].concat().replace("max-down =", "# max-down =");
         }
-        fs::write(folder.join("story.toml"), story)?;
+        let edition = if faults == Faults::Latest { "edition = 3\n" } else { "" };
+        fs::write(folder.join("story.toml"), [edition, &story].concat())?;
         let mut files = Vec::new();
         for source in fs::read_dir(server.folder.join("src"))? {
             let source = source?;
@@ -159,7 +171,7 @@ mod tests {
         let mutants = Vec::from_iter(bugs.iter().filter(|bug| bug.mutation.is_some()));
         assert!(mutants.len() > 20);
         for bug in mutants {
-            bug.write(&bug.server().unwrap(), folder.path(), false).unwrap();
+            bug.write(&bug.server().unwrap(), folder.path(), Faults::Listed).unwrap();
         }
     }
 }

@@ -9,12 +9,12 @@ mod table;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use serde::Deserialize;
 
-use self::bug::{Bug, Set};
+use self::bug::{Bug, Faults, Set};
 use self::statistics::{Estimate, Pair, Sample};
 use self::table::Group;
 use crate::bench::target_directory;
@@ -50,6 +50,9 @@ pub(crate) struct Search {
     /// Use the default kinds of faults and `max-down`, instead of all that the servers tolerate
     #[arg(long)]
     default_faults: bool,
+    /// Compare the defaults of edition 3 with those of the earlier editions
+    #[arg(long, conflicts_with_all = ["default_faults", "write"])]
+    editions: bool,
     /// A text from which the seeds are derived
     #[arg(long, value_name = "TEXT", default_value = "search")]
     from: String,
@@ -62,6 +65,7 @@ struct Configuration<'a> {
     name: &'static str,
     program: PathBuf,
     strategy: Option<&'a str>,
+    faults: Faults,
 }
 
 /// The parts of `fuzz --json` that the comparison needs.
@@ -92,9 +96,7 @@ impl Search {
         bugs.sort_by_key(|bug| !bug.is_native());
         let mut groups: BTreeMap<Group, Vec<Sample>> = BTreeMap::new();
         for bug in &bugs {
-            let folder = folder(bug);
-            let story = bug.prepare(&folder, self.default_faults)?;
-            let sample = self.measure(&candidate, bug, &story, &folder)?;
+            let sample = self.measure(&candidate, bug)?;
             println!("{}: {sample} runs fail in {:.1} s", bug.name(), sample.seconds);
             groups.entry(Group { protocol: bug.protocol, set: bug.set }).or_default().push(sample);
         }
@@ -129,10 +131,8 @@ impl Search {
         let mut in_c = Vec::new();
         let mut native = Vec::new();
         for bug in &bugs {
-            let folder = folder(bug);
-            let story = bug.prepare(&folder, self.default_faults)?;
-            let measure = |configuration| self.measure(configuration, bug, &story, &folder);
-            let pair = Pair { baseline: measure(&baseline)?, candidate: measure(&candidate)? };
+            let pair =
+                Pair { baseline: self.measure(&baseline, bug)?, candidate: self.measure(&candidate, bug)? };
             let ratio = pair.ratio().map(|ratio| ratio.to_string()).unwrap_or_default();
             println!("| {} | {} | {} | {ratio} |", bug.name(), pair.baseline, pair.candidate);
             let ratios = if bug.is_native() { &mut native } else { &mut in_c };
@@ -158,25 +158,32 @@ impl Search {
         let find =
             |path: &PathBuf| fs::canonicalize(path).map_err(|error| format!("{}: {error}", path.display()));
         let program = &self.program.clone().map_or_else(program::search, Ok)?;
-        let plain = self.baseline_program.is_none().then_some(PLAIN_MIX);
+        let plain = (self.baseline_program.is_none() && !self.editions).then_some(PLAIN_MIX);
+        let faults = if self.default_faults || self.editions { Faults::Default } else { Faults::Listed };
         Ok([
             Configuration {
                 name: "baseline",
                 program: find(self.baseline_program.as_ref().unwrap_or(program))?,
                 strategy: self.baseline.as_deref().or(plain),
+                faults,
             },
-            Configuration { name: "candidate", program: find(program)?, strategy: self.candidate.as_deref() },
+            Configuration {
+                name: "candidate",
+                program: find(program)?,
+                strategy: self.candidate.as_deref(),
+                faults: if self.editions { Faults::Latest } else { faults },
+            },
         ])
     }
 
-    /// Runs one campaign. Its result and its findings stay in `folder`.
+    /// Runs one campaign. Its result and its findings stay in its folder.
     fn measure(
         &self,
-        Configuration { name, program, strategy }: &Configuration<'_>,
+        Configuration { name, program, strategy, faults }: &Configuration<'_>,
         bug: &Bug,
-        story: &[String],
-        folder: &Path,
     ) -> Result<Sample, String> {
+        let folder = &folder(bug).join(name);
+        let story = bug.prepare(folder, *faults)?;
         let millis = u64::from(self.cpu) * if bug.is_native() { 200 } else { 1000 };
         let result = format!("{name}.json");
         let mut fuzz = Command::new(program);

@@ -18,11 +18,12 @@ use super::faults::{Storm, positions_of};
 use super::invariants;
 use super::member::{Announces, Member, value};
 use super::membership::validate_membership;
+use super::messages::unknown_name;
 use super::operations::weights::Weights;
 use super::operations::workload_of;
 use super::placeholders::Host;
 use super::replicas::Replicas;
-use super::schema::{File, Group, StoryFileError, forbid};
+use super::schema::{File, Group, Phase, StoryFileError, forbid};
 use super::settings::{Settings, Sizes};
 use super::templates::Templates;
 
@@ -252,7 +253,7 @@ pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Sto
         if !CheckTable::KEYS.contains(&key.as_str()) {
             return Err(StoryFileError::at(
                 given,
-                super::messages::unknown_name("key", key, &[&CheckTable::KEYS[..], &STORY_KEYS].concat()),
+                unknown_name("key", key, &[&CheckTable::KEYS[..], &STORY_KEYS].concat()),
             ));
         }
         options.set(key, &text_of(given.get_ref())).map_err(|why| StoryFileError::at(given, why))?;
@@ -364,7 +365,7 @@ pub(super) fn validate_client(client: &Group) -> Result<(), StoryFileError> {
             "an `adapter` runs in the storm and makes the final reads, so it has no `phase`",
         )?;
     }
-    if client.adapter.is_some() || value(&client.phase).is_some_and(|phase| phase != schema::Phase::Storm) {
+    if client.adapter.is_some() || value(&client.phase).is_some_and(|phase| phase != Phase::Storm) {
         forbid(
             client.workload.as_ref(),
             "a `workload` runs in the storm, so it has no `phase` or `adapter`",
@@ -377,7 +378,7 @@ fn validate_input(client: &Group, all: &[Group]) -> Result<(), StoryFileError> {
     let Some(source) = &client.stdin_from else { return Ok(()) };
     let why = "a client with `stdin-from` has no `on` or `adapter`";
     forbid(client.on.as_ref(), why).and(forbid(client.adapter.as_ref(), why))?;
-    let phase = |group: &Group| value(&group.phase).unwrap_or(schema::Phase::Storm);
+    let phase = |group: &Group| value(&group.phase).unwrap_or(Phase::Storm);
     if all.iter().any(|it| it.name == *source && it.adapter.is_none() && phase(it) < phase(client)) {
         return Ok(());
     }
