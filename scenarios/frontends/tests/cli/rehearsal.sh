@@ -6,6 +6,7 @@ case $1 in
 serve)
     [ -e started ] && : >restarted
     : >started
+    is_broken slowly && echo $(($(date +%s) + 90)) >busy-until
     echo serving
     exec sleep 9999
     ;;

@@ -27,7 +27,7 @@ pub use self::probes::{Probe, ProbeOp, ProbeRounds, ProbeStep};
 pub use self::scope::{OpCategory, OperationKind, Participant, ProbeDepth, ProbeScope};
 use crate::outcome::{Baseline, Capability, Measurement, RequestKind, RoleCounts, WorkingShare};
 
-/// How long a simulated system may take to work again after its recovery time.
+/// The least time that a simulated system gets to work again after its recovery time.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The number of keys that are written again after the recovery although their last write succeeded.

@@ -57,6 +57,8 @@ pub struct FormatSwitches {
     pub spikes_need_single_server: bool,
     /// A client's long pause ends with the ordinary operations.
     pub wakes_slow_clients: bool,
+    /// What fails after the storm has the whole `deadline` to work again.
+    pub recovers_until_deadline: bool,
 }
 
 impl FormatSwitches {
@@ -83,6 +85,7 @@ impl FormatSwitches {
             skips_removed_steps: format >= 9,
             spikes_need_single_server: format >= 9,
             wakes_slow_clients: format >= 9,
+            recovers_until_deadline: format >= 9,
         }
     }
 }

@@ -21,6 +21,12 @@ impl Phases {
         self.meter.with(|availability| availability.begin_recovered(self.world.now()));
     }
 
+    /// Returns how long something that fails after the recovery time may take to work again.
+    pub(super) fn recovery_timeout(&self) -> Duration {
+        let has_deadline = self.stage.context().switches().recovers_until_deadline;
+        self.plan.recovery + if has_deadline { self.plan.deadline.max(PROBE_TIMEOUT) } else { PROBE_TIMEOUT }
+    }
+
     /// Starts the baseline from what this run shows before its first fault. The rehearsal supplies the rest.
     pub(super) fn prepare_baseline(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let mut availability = self.meter.availability.borrow_mut();
@@ -99,7 +105,7 @@ impl Phases {
             self.evidence.note_redirection();
         }
         let examiner = self.examiner(driver, scope, keep);
-        if !examiner.check_recovery(self.plan.strictness, PROBE_TIMEOUT + self.plan.recovery).await {
+        if !examiner.check_recovery(self.plan.strictness, self.recovery_timeout()).await {
             return false;
         }
         let outages =
@@ -115,7 +121,7 @@ impl Phases {
         servers.retain(|server| server.depth == ProbeDepth::Everything);
         self.expect_recovery();
         let scope = ProbeScope { servers, is_read_only: true, ..ProbeScope::default() };
-        self.examiner(driver, scope, ProbeLog::InTrace).probe(PROBE_TIMEOUT).await;
+        self.examiner(driver, scope, ProbeLog::InTrace).probe(self.recovery_timeout() - self.plan.recovery).await;
     }
 
     /// Returns whether each client must complete its final reads, because each can read without faults.
@@ -154,7 +160,7 @@ impl Phases {
 
     /// Waits for the calls that still run in a living process, although their clients have given up.
     async fn pending_call(&self, front_end: &dyn ClusterFrontEnd) -> Option<Outage> {
-        let give_up_at = self.world.now() + PROBE_TIMEOUT + self.plan.recovery;
+        let give_up_at = self.world.now() + self.recovery_timeout();
         loop {
             let call = front_end.pending_call()?;
             let gap = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };

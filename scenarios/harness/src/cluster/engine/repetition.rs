@@ -11,7 +11,6 @@ use stormglass_sim::time::{sleep, timeout};
 use super::convergence::reads_like_error;
 use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, RESTART, RETRY};
 use crate::outcome::{Capability, Measurement, MissingEvidence, RunPass, WorkingShare};
-use crate::recovery::PROBE_TIMEOUT;
 
 /// How many rounds over all servers an action gets to succeed once. The pause between the rounds grows.
 const BRIEF_ROUNDS: u32 = 3;
@@ -204,7 +203,7 @@ impl Phases {
             let found = due.iter().map(ActionTrial::measurement).filter(|it| it.share != WorkingShare::All);
             return self.evidence.add_shortfalls(found);
         };
-        let (give_up_at, mut pause) = (self.world.now() + PROBE_TIMEOUT + self.plan.recovery, RETRY);
+        let (give_up_at, mut pause) = (self.world.now() + self.recovery_timeout(), RETRY);
         let works = |trial: &ActionTrial| !baseline.exceeds(&[trial.measurement()]);
         loop {
             for trial in &mut due {
