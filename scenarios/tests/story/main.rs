@@ -14,6 +14,7 @@ mod editions;
 mod failing;
 mod failures;
 mod forks;
+mod load_errors;
 mod memory;
 mod native_store;
 mod passing;

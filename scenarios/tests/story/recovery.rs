@@ -136,6 +136,31 @@ async fn strict(stage: Stage) {
     cluster(&stage).strict().idle("n3").run(Workload::kv(), client).await;
 }
 
+/// With the planted mistake, the state of each server is read from the first.
+#[story(edition = 3, seeds = 1, from = 1, native = true, catches = ["asks-n1"])]
+async fn replica_states(stage: Stage) {
+    let asks_n1 = stage.bug().is_some();
+    let (world, counted) = (stage.world(), RefCell::new([0, 0, 0]));
+    let server = Server { id: 0, stage: stage.clone(), data: Rc::default() };
+    let data = server.data.clone();
+    let cluster = stage.cluster().nodes("n", 3, move |id| Server { id, ..server.clone() }.run());
+    // A server copies the number of keys whenever it is connected to the first.
+    let state = async move |server: u64| {
+        let server = if asks_n1 { 1 } else { server };
+        if !world.is_cut(world.id("n1").unwrap(), world.id(&format!("n{server}")).unwrap()) {
+            counted.borrow_mut()[server as usize - 1] = data.borrow().len();
+        }
+        Ok(counted.borrow()[server as usize - 1])
+    };
+    cluster.weather(storm().crashes()).converges(state).run(Workload::kv(), client).await;
+}
+
+#[test]
+fn a_state_must_be_that_of_its_own_server() {
+    let line = ["stormglass", "rehearse", "story/recovery/replica_states", "--bug", "asks-n1"];
+    run(tempfile::tempdir().unwrap().path(), &line).has(3, &["the state of n3 comes from"]);
+}
+
 /// An embedded store. With a planted bug, its deletes fail or one call hangs after a restart.
 #[story(edition = 2, seeds = 3, from = 1, catches = ["deletes-fail", "one-call-hangs"])]
 async fn embedded(stage: Stage) {

@@ -8,11 +8,11 @@ use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::caller::{Caller, UserFunctions};
-use super::engine::{Adapter, CatchUp, OpEnding, OpMeter, ProbeLog, Purpose, RehearsalStep};
-use super::workload::ActiveWorkload;
+use super::engine::{Adapter, CatchUp, OpEnding, OpMeter, ProbeEnd, ProbeLog, Purpose, RehearsalStep};
+use super::workload::{ActiveWorkload, OperationClass};
 use crate::Stage;
 use crate::faults::membership::MemberStatus;
-use crate::recovery::{Attempt, Probe, ProbeOp};
+use crate::recovery::{Attempt, Probe, ProbeOp, RequestClass};
 use crate::support::SmallRng;
 use crate::workloads::generator::Bias;
 
@@ -135,12 +135,9 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
         let (world, journal) = (shared.stage.world(), &shared.workload.journal);
         let host = world.id(&self.name).expect("a client has a node");
         let (call, called_at) = (journal.call(&self.name, op, purpose), world.now());
-        let attempt = |since, ending, error| Attempt {
-            error,
-            name: journal.name(op),
-            access: journal.access(op),
-            during: since..world.now(),
-            ending,
+        let attempt = |since, ending, error| {
+            let OperationClass { name, access, large_bytes } = journal.classify(op);
+            Attempt { name, access, large_bytes, during: since..world.now(), ending, error }
         };
         let members = self.members();
         if !members.contains(&self.server) {
@@ -238,30 +235,34 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
         self.send(op, None, Purpose::Workload, limit).await
     }
 
-    async fn probe(
-        &mut self,
-        probe: &Probe,
-        random: u64,
-        keep: ProbeLog,
-        limit: Duration,
-    ) -> Option<RehearsalStep> {
+    fn class_of(&self, op: &Op) -> RequestClass {
+        let OperationClass { name, access, large_bytes } = self.shared.workload.journal.classify(op);
+        access.class(name, large_bytes)
+    }
+
+    fn op_of_probe(&mut self, probe: &Probe, random: u64) -> Option<Op> {
         let op = self.shared.workload.generator.borrow_mut().probe(&probe.task, random);
-        let Some(op) = op else {
+        if op.is_none() {
             // Tell the check of the recovery that the workload has no such operation.
             self.shared.meter.with(|availability| availability.skip(probe));
-            return None;
-        };
+        }
+        op
+    }
+
+    async fn probe(&mut self, probe: &Probe, op: &Op, keep: ProbeLog, limit: Duration) -> ProbeEnd {
         let node = probe.server.as_ref().and_then(|name| self.shared.stage.world().id(name));
         let only = self.shared.servers.iter().position(|server| Some(*server) == node);
-        let ok = self.send(&op, only, Purpose::Probe(keep), limit).await.is_answer();
+        let ending = self.send(op, only, Purpose::Probe(keep), limit).await;
+        let ok = ending.is_answer();
         let journal = &self.shared.workload.journal;
-        self.shared.stage.context().is_rehearsal().then(|| RehearsalStep {
+        let step = self.shared.stage.context().is_rehearsal().then(|| RehearsalStep {
             request: journal
                 .describe_latest(&self.name, Purpose::Probe(keep))
                 .filter(|_| ok)
-                .unwrap_or_else(|| journal.name(&op)),
+                .unwrap_or_else(|| journal.classify(op).name),
             answer: self.last_error.borrow().clone().unwrap_or_default(),
             ok,
-        })
+        });
+        ProbeEnd { ending, step }
     }
 }

@@ -21,6 +21,7 @@ use crate::outcome::{Failure, MissingEvidence, verdict};
 use crate::recovery::{self, Attempt, OpEnding};
 use crate::support::span;
 use crate::workloads::checking::{CheckContext, CheckResult, Completeness, check, export};
+use crate::workloads::large_values;
 
 pub type Checker = Box<dyn Fn(&CheckRules, &[Operation], &ClientNames) -> Decision>;
 
@@ -291,9 +292,12 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
         Outcome::Failed { .. } => OpEnding::Failed,
         Outcome::Unknown => OpEnding::Unknown,
     };
+    // The new value of a compare-and-set is its last item.
+    let value = operation.value.items().and_then(<[_]>::last).unwrap_or(&operation.value);
     Attempt {
         name: operation.f.clone(),
         access,
+        large_bytes: value.name().and_then(large_values::length).unwrap_or(0),
         during: Duration::from_nanos(operation.call)..end,
         ending,
         error: None,

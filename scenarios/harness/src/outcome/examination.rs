@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::Failure;
+use super::{Failure, LoadSample, RequestClass};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum RequestKind {
@@ -54,6 +54,8 @@ pub struct Baseline {
     pub(crate) survives_actions: bool,
     /// Whether the rehearsal failed. A request that the harness redirected to another server may have caused that.
     pub(crate) has_failed: bool,
+    /// The errors without faults of the classes of requests that had more errors in the first pass.
+    pub(crate) load: Vec<LoadSample>,
 }
 
 impl Baseline {
@@ -107,11 +109,32 @@ pub enum RunPass {
         repeats: u64,
         /// How often to perform each operation before measuring, since it may exhaust a resource even without faults.
         operations: BTreeMap<String, u64>,
+        /// What takes the place of the steps after the examination.
+        experiment: Option<Experiment>,
+    },
+}
+
+/// A part of the rehearsal that has a run of its own, since it may harm a correct system. Its failures do not count.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Experiment {
+    /// Cuts a replica off, to see whether its state then differs.
+    CutOff,
+    /// Counts the errors of ordinary requests.
+    Load {
+        /// The classes of which to take a sample.
+        classes: Vec<RequestClass>,
+        /// The number of requests before the samples.
+        warm_up: u64,
     },
 }
 
 impl RunPass {
-    pub(crate) const REHEARSAL: Self = Self::Rehearsal { repeats: 0, operations: BTreeMap::new() };
+    pub(crate) const REHEARSAL: Self =
+        Self::Rehearsal { repeats: 0, operations: BTreeMap::new(), experiment: None };
+
+    pub(crate) fn experiment(experiment: Experiment) -> Self {
+        Self::Rehearsal { repeats: 0, operations: BTreeMap::new(), experiment: Some(experiment) }
+    }
 }
 
 /// The observations of a rehearsal or a first pass, from which the worker decides whether a second pass is needed.
@@ -121,6 +144,11 @@ pub struct Examination {
     pub(crate) shortfalls: Vec<Measurement>,
     /// How often each operation in `shortfalls` succeeded earlier in the run.
     pub(crate) successes: BTreeMap<String, u64>,
+    /// The samples of an [`Experiment`], or those with errors of a first pass.
+    pub(crate) load: Vec<LoadSample>,
+    /// Whether the replicas have always agreed in the rehearsal, so that only [`Experiment::CutOff`] can show that they
+    /// need not.
+    pub(crate) needs_cut_off: bool,
     /// Whether the run sent a request to a different server than the adapter would have chosen.
     pub(crate) has_redirected: bool,
     /// The actions that the run repeated without knowing whether they are repeatable.

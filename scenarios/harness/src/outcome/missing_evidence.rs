@@ -102,6 +102,10 @@ pub enum MissingEvidence {
     CallNeverReturns { name: String },
     /// Writes do not change what the replicas describe as their state.
     StateNeverChanges { group: String, state: String },
+    /// The state that this replica describes is that of another node.
+    StateNotLocal { name: String },
+    /// A larger share of some requests fails after the recovery than without faults.
+    MoreErrors { requests: String, percent: u64, percent_before: u64 },
 }
 
 /// Something that a server or a client can do. Losing an ability explains the loss of those that are declared later.
@@ -181,6 +185,8 @@ impl MissingEvidence {
             | Self::ActionStaysBroken { .. }
             | Self::CallNeverReturns { .. }
             | Self::StateNeverChanges { .. }
+            | Self::StateNotLocal { .. }
+            | Self::MoreErrors { .. }
             | Self::NoWriteAfterRecovery => Severity::Suspicious,
         }
     }
@@ -192,6 +198,7 @@ impl MissingEvidence {
             | Self::NoReplyAfterRecovery
             | Self::KeyNotWritable { .. }
             | Self::FewerWork { .. }
+            | Self::MoreErrors { .. }
             | Self::NoAnswerInCalm { is_lasting: true } => Some("the clients"),
             Self::OperationStaysBroken { name, .. } | Self::ActionStaysBroken { name } => Some(name),
             Self::CallNeverReturns { name }

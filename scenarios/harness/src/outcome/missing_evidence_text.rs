@@ -51,6 +51,9 @@ impl MissingEvidence {
             Self::OperationStaysBroken { name, .. } => {
                 format!("`{name}` keeps failing after the recovery")
             }
+            Self::MoreErrors { requests, .. } => {
+                format!("a {requests} fails more often after the recovery than without faults")
+            }
             _ => self.text().what,
         }
     }
@@ -286,6 +289,19 @@ impl MissingEvidence {
                 &format!("the state of `{group}` is {state:?} both before and after writes"),
                 "its convergence would test nothing. Let it describe the data, or declare `static-state = true` \
                  in its [[node]], or call `Cluster::static_state`",
+            ),
+            Self::StateNotLocal { name } => text(
+                "each replica describes its own state",
+                &format!("the state of {name} comes from another node, so the replicas cannot differ"),
+                "let it read the data of that replica, or declare `static-state = true` in its [[node]], or call \
+                 `Cluster::static_state`",
+            ),
+            Self::MoreErrors { requests, percent, percent_before } => text(
+                "requests fail no more often after the storm than without faults",
+                &format!(
+                    "a {requests} fails {percent_before} % of the time without faults, but still {percent} %"
+                ),
+                PARTIAL_OUTAGE,
             ),
             Self::LastWritesFailed | Self::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",

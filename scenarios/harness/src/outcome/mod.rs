@@ -7,6 +7,7 @@ mod exercised;
 mod failure;
 mod kind;
 mod lineage;
+mod load_sample;
 mod mask;
 mod missing_evidence;
 mod missing_evidence_text;
@@ -39,13 +40,16 @@ pub use crate::support::quotes::{ErrorCounts, QuotedError};
 pub use clue::Clue;
 pub use examination::RehearsalStep;
 pub(crate) use examination::{
-    Baseline, Capability, Examination, Measurement, RequestKind, RoleCounts, RunPass, WorkingShare,
+    Baseline, Capability, Examination, Experiment, Measurement, RequestKind, RoleCounts, RunPass,
+    WorkingShare,
 };
 pub(crate) use exercised::UsageCounts;
 pub use failure::Failure;
 pub(crate) use failure::Tolerance;
 pub use kind::ViolationKind;
 pub(crate) use lineage::RunOrigin;
+pub use load_sample::RequestClass;
+pub(crate) use load_sample::{Confidence, LoadSample};
 pub use mask::without_values;
 pub(crate) use phase_costs::PhaseCosts;
 pub use result::RunResult;

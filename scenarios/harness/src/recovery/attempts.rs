@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::outcome::Operations;
+use crate::outcome::{Operations, RequestClass};
 
 /// The number of failed attempts from which something counts as down. Fewer may all fail by chance.
 pub(super) const MIN_TRIES: u64 = 3;
@@ -53,12 +53,33 @@ pub struct Attempt {
     pub name: String,
     /// Whether it reads or writes.
     pub access: DataAccess,
+    /// The length of the large value that it writes, or else 0.
+    pub large_bytes: usize,
     /// The times of its call and its end.
     pub during: Range<Duration>,
     /// How it has ended.
     pub ending: OpEnding,
     /// Why it has no answer, if the front end knows.
     pub error: Option<String>,
+}
+
+impl Attempt {
+    /// Returns the class of its request.
+    pub fn class(&self) -> RequestClass {
+        self.access.class(self.name.clone(), self.large_bytes)
+    }
+}
+
+impl DataAccess {
+    pub(crate) fn class(&self, name: String, large_bytes: usize) -> RequestClass {
+        match self {
+            Self::Read => RequestClass::Read(name),
+            Self::Write(_) if large_bytes >= RequestClass::HUGE => RequestClass::HugeValue,
+            Self::Write(_) if large_bytes > 0 => RequestClass::LargeValue,
+            Self::Write(keys) if keys.len() > 1 => RequestClass::WideWrite(name),
+            Self::Write(_) => RequestClass::Write(name),
+        }
+    }
 }
 
 /// The successes and failures of one server, client or key.

@@ -3,12 +3,14 @@
 //!
 //! A front end adds the outcome of each operation to an [`Availability`], and performs the operations that
 //! [`ProbeRounds`] asks for. Without faults that gives a baseline, and after them the [`Outage`]s. This module has no
-//! world and no clock, so simulated runs, Maelstrom tests and recordings all use it.
+//! world and no clock, so simulated runs, Maelstrom tests and recordings all use it. Cluster tests also compare the
+//! errors of ordinary load, for which `load.rs` keeps the record.
 //!
 //! A *participant* is a client or a server, and a *capability* is something it can do, such as serving a write. A
 //! system has *roles* if only some participants have a capability without faults, as when only the leader writes.
 
 mod attempts;
+mod load;
 mod outages;
 mod probes;
 mod scope;
@@ -22,9 +24,12 @@ use stormglass_checker::Sort;
 
 use self::attempts::AttemptCounts;
 pub use self::attempts::{Attempt, DataAccess, OpEnding};
+use self::load::LoadRecord;
+pub use self::load::WantedOp;
 pub use self::outages::{Outage, PartialOutages};
 pub use self::probes::{Probe, ProbeOp, ProbeRounds, ProbeStep};
 pub use self::scope::{OpCategory, OperationKind, Participant, ProbeDepth, ProbeScope};
+pub use crate::outcome::RequestClass;
 use crate::outcome::{Baseline, Capability, Measurement, RequestKind, RoleCounts, WorkingShare};
 
 /// The least time that a simulated system gets to work again after its recovery time.
@@ -57,6 +62,7 @@ pub struct Availability {
     writes: AttemptCounts,
     keys: BTreeMap<String, AttemptCounts>,
     rows: Vec<CapabilityAttempts>,
+    pub(crate) load: LoadRecord,
     /// The time from which operations show whether the system has recovered.
     recovered_from: Option<Duration>,
     /// The keys that must be written again, with those that were written most often first.
@@ -113,6 +119,7 @@ impl Availability {
     /// Notes that operations that begin from the time `from` on must work. Call it again after further faults.
     pub fn begin_recovered(&mut self, from: Duration) {
         self.recovered_from = Some(from);
+        self.load.relapsed.clear();
         let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
         for attempts in participants.chain(self.keys.values_mut()).chain([&mut self.writes]) {
             attempts.forget_recovery();
@@ -128,6 +135,7 @@ impl Availability {
 
     /// Adds an operation of a client.
     pub fn add_operation(&mut self, client: &str, operation: &Attempt) {
+        self.add_to_load(client, operation);
         self.count_request(Capability::Clients, client, operation);
         self.note_answer(client, operation);
         let DataAccess::Write(keys) = &operation.access else { return };

@@ -102,6 +102,11 @@ impl Availability {
             .any(|found| found.capability == Capability::Replies && self.outage(found).is_some())
     }
 
+    /// Returns the error of a participant that keeps failing at a capability.
+    pub(crate) fn last_error_of(&self, capability: &Capability) -> Option<String> {
+        self.attempts(capability, self.failing(capability).first()?).last_error.clone()
+    }
+
     fn failing(&self, capability: &Capability) -> Vec<&Participant> {
         let mut all = self.scope.asked_for(capability);
         all.retain(|participant| {
@@ -134,8 +139,7 @@ impl Availability {
             }
             Capability::Action(_) => return None,
         };
-        let error = self.attempts(capability, failing.first()?).last_error.clone();
-        Some(self.partial_outage(gap, is_certain, error))
+        Some(self.partial_outage(gap, is_certain, self.last_error_of(capability)))
     }
 
     /// Applies the test's policy to an outage. It `is_certain` if no correct system is known to look the same.

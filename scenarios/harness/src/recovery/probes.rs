@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 
 use super::attempts::{AttemptCounts, MIN_TRIES};
-use super::{Availability, Participant};
+use super::{Availability, Participant, WantedOp};
 use crate::outcome::{Capability, RequestKind};
 
 /// The pause between two rounds grows exponentially from this value to `MAX_PAUSE`. That keeps the number of probes
@@ -53,6 +53,8 @@ pub enum ProbeOp {
     WriteKey(String),
     /// An operation with this name, such as `cas`, on the key of the latest `Write`.
     Operation(String),
+    /// An ordinary operation of the workload, at its ordinary pace.
+    Drawn(WantedOp),
 }
 
 /// What a front end is to do next.

@@ -31,6 +31,7 @@ impl ProbedRun {
             client,
             &Attempt {
                 name: "put".into(),
+                large_bytes: 0,
                 access: DataAccess::Write(vec![key.into()]),
                 during,
                 ending,
@@ -163,6 +164,7 @@ fn declined_writes_do_not_turn_one_failure_into_an_outage() {
         for ending in [ending, ending, OpEnding::Unknown] {
             let attempt = Attempt {
                 name: "put".into(),
+                large_bytes: 0,
                 access: DataAccess::Write(vec!["a".into()]),
                 during: run.now..run.now,
                 ending,

@@ -6,6 +6,8 @@
 //!      └─► rehearsal ── that does not work without faults either ► result of the first pass
 //!               └─► second pass, which waits for it ────────────► result
 //! ```
+//! The errors of ordinary load are compared in the same way, but with rehearsals that only take samples of it.
+//!
 //! A story file with several servers is rehearsed first, so that its first pass need not wait for servers that never
 //! answer. All these runs depend only on the test and the seed, so caching rehearsals changes no result.
 
@@ -13,7 +15,8 @@ use std::collections::BTreeMap;
 
 use super::RunRequest;
 use crate::outcome::{
-    Baseline, Examination, Failure, FailureSignature, RoleCounts, RunPass, RunResult, StoryKind, Verdict,
+    Baseline, Confidence, Examination, Experiment, Failure, FailureSignature, LoadSample, RoleCounts,
+    RunPass, RunResult, StoryKind, Verdict,
 };
 use crate::story::Story;
 use crate::weather::conditions::{Condition, Dimension};
@@ -33,6 +36,7 @@ struct RehearsalResult {
     holds: bool,
     baseline: Option<Baseline>,
     role_counts: RoleCounts,
+    load: Vec<LoadSample>,
 }
 
 /// The rehearsals that a worker has made, by the JSON of their requests.
@@ -94,16 +98,87 @@ impl RehearsalCache {
     fn run_passes(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RunResult {
         // `Only` is the default. A request that names another pass runs just that one.
         if request.pass != RunPass::Only {
-            let run = perform(request);
+            let mut run = perform(request);
             if request.pass == RunPass::REHEARSAL {
                 self.remember(request, &run);
+                add_cut_off(request, &mut run, perform);
             }
             return run;
         }
         let mut first = perform(&RunRequest { pass: RunPass::First, ..request.clone() });
+        let mut examination = std::mem::take(&mut first.examination);
+        let mut samples = std::mem::take(&mut examination.load);
+        // A second pass for the errors of the load could lose a failure of the first.
+        if first.failures.iter().any(|failure| !first.rules.knows(failure)) {
+            samples.clear();
+        }
+        let load = self.load_in_doubt(request, &mut first, samples, perform);
+        let pass = match self.second_pass(request, &first, examination, perform) {
+            Some(RunPass::Second(baseline)) => RunPass::Second(Baseline { load, ..baseline }),
+            Some(pass) => pass,
+            None if load.is_empty() => return first,
+            None => {
+                let shared = rehearsal(request, &first.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
+                let baseline = self.rehearse(&shared, perform).baseline.unwrap_or_default();
+                // The probes of the first pass stand, so the second need not wait for any.
+                RunPass::Second(Baseline { measurements: Vec::new(), load, ..baseline })
+            }
+        };
+        if request.shows_logs {
+            eprintln!("stormglass: the run starts again, and now waits for all that works without faults");
+        }
+        let has_baseline = pass != RunPass::Only;
+        let mut second = perform(&RunRequest { pass, may_branch: false, ..request.clone() });
+        second.tested.notes.extend((!has_baseline).then(|| (NO_BASELINE.to_owned(), 1)));
+        second.costs.add(&first.costs);
+        RunResult { examination: Examination::default(), ..second }
+    }
+
+    /// Returns a sample without faults for each class of requests that seems to have more errors in the first pass.
+    fn load_in_doubt(
+        &mut self,
+        request: &RunRequest,
+        first: &mut RunResult,
+        mut samples: Vec<LoadSample>,
+        perform: PerformRun<'_>,
+    ) -> Vec<LoadSample> {
+        let mut measure = |seed, classes, warm_up| {
+            let pass = RunPass::experiment(Experiment::Load { classes, warm_up });
+            self.rehearse(&rehearsal(request, &first.settings, seed, pass), perform).load
+        };
+        let is_worse = |after: &LoadSample, before: &LoadSample| {
+            after.class == before.class && after.is_worse_than(before, Confidence::Hint)
+        };
+        samples.retain(|after| {
+            let shared = measure(REHEARSAL_SEED, vec![after.class.clone()], 0);
+            shared.iter().all(|before| before.requests == 0 || is_worse(after, before))
+        });
+        // A story may build another system for each seed, and its load may use something up even without faults.
+        let Some(earlier) = samples.iter().map(|sample| sample.earlier).max() else { return Vec::new() };
+        let mut classes = Vec::new();
+        for sample in &samples {
+            if !classes.contains(&sample.class) {
+                classes.push(sample.class.clone());
+            }
+        }
+        let mut own = measure(request.seed, classes, 2 * earlier);
+        if own.is_empty() {
+            first.tested.notes.insert(NO_BASELINE.to_owned(), 1);
+        }
+        own.retain(|before| samples.iter().any(|after| is_worse(after, before)));
+        own
+    }
+
+    /// Returns the pass that decides about the probes and actions, unless the first one stands.
+    fn second_pass(
+        &mut self,
+        request: &RunRequest,
+        first: &RunResult,
+        examination: Examination,
+        perform: PerformRun<'_>,
+    ) -> Option<RunPass> {
         // `shortfalls` is what did not work after the faults.
-        let Examination { shortfalls, mut repeated, successes, mut has_redirected, .. } =
-            std::mem::take(&mut first.examination);
+        let Examination { shortfalls, mut repeated, successes, mut has_redirected, .. } = examination;
         // The examination after the faults may repeat actions and redirect requests, which could itself cause failures.
         // It cannot cause those of the history, which is complete by then.
         let mut identities = first.failures.iter().map(|failure| &failure.identity);
@@ -114,7 +189,7 @@ impl RehearsalCache {
             has_redirected = false;
         }
         if shortfalls.is_empty() && repeated.is_empty() && !has_redirected {
-            return first;
+            return None;
         }
         // The first pass stands if no more works without faults, and if the rehearsal shows that the redirected
         // requests and repeated actions were harmless.
@@ -124,26 +199,18 @@ impl RehearsalCache {
         };
         let shared = rehearsal(request, &first.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
         if self.rehearse(&shared, perform).baseline.as_ref().is_some_and(confirms) {
-            return first;
+            return None;
         }
         // Rehearse again with this seed and at least as many actions: a story may build another system for each seed,
         // and an action may succeed only a limited number of times.
         let most = first.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
-        let thorough = RunPass::Rehearsal { repeats: most, operations: successes };
+        let thorough = RunPass::Rehearsal { repeats: most, operations: successes, experiment: None };
         let own = rehearsal(request, &first.settings, request.seed, thorough);
-        let pass = match self.rehearse(&own, perform).baseline {
-            Some(baseline) if confirms(&baseline) => return first,
-            Some(baseline) => RunPass::Second(baseline),
-            None => RunPass::Only,
-        };
-        if request.shows_logs {
-            eprintln!("stormglass: the run starts again, and now waits for all that works without faults");
+        match self.rehearse(&own, perform).baseline {
+            Some(baseline) if confirms(&baseline) => None,
+            Some(baseline) => Some(RunPass::Second(baseline)),
+            None => Some(RunPass::Only),
         }
-        let has_baseline = pass != RunPass::Only;
-        let mut second = perform(&RunRequest { pass, may_branch: false, ..request.clone() });
-        second.tested.notes.extend((!has_baseline).then(|| (NO_BASELINE.to_owned(), 1)));
-        second.costs.add(&first.costs);
-        RunResult { examination: Examination::default(), ..second }
     }
 
     fn rehearse(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RehearsalResult {
@@ -161,10 +228,27 @@ impl RehearsalCache {
             holds: run.verdict == Verdict::Holds,
             baseline,
             role_counts: RoleCounts::of(&run.examination, &run.failures),
+            load: run.examination.load.clone(),
         };
         self.0.insert(key(request), result.clone());
         result
     }
+}
+
+/// Adds to a rehearsal what happens to the state of a replica that is cut off, if it needs to know that.
+fn add_cut_off(request: &RunRequest, rehearsal: &mut RunResult, perform: PerformRun<'_>) {
+    let Examination { needs_cut_off: true, obstacle: obstacle @ None, warnings, transcript, .. } =
+        &mut rehearsal.examination
+    else {
+        return;
+    };
+    if request.shows_logs {
+        eprintln!("stormglass: the rehearsal starts again, and now cuts off a replica");
+    }
+    let found = perform(&RunRequest { pass: RunPass::experiment(Experiment::CutOff), ..request.clone() });
+    *obstacle = found.examination.obstacle;
+    warnings.extend(found.examination.warnings);
+    transcript.extend(found.examination.transcript);
 }
 
 fn key(rehearsal: &RunRequest) -> String {

@@ -59,6 +59,8 @@ pub struct FormatSwitches {
     pub wakes_slow_clients: bool,
     /// What fails after the storm has the whole `deadline` to work again.
     pub recovers_until_deadline: bool,
+    /// Samples of ordinary load follow the probes.
+    pub samples_load: bool,
 }
 
 impl FormatSwitches {
@@ -86,6 +88,7 @@ impl FormatSwitches {
             spikes_need_single_server: format >= 9,
             wakes_slow_clients: format >= 9,
             recovers_until_deadline: format >= 9,
+            samples_load: format >= 9,
         }
     }
 }
@@ -148,6 +151,8 @@ pub struct Edition {
     pub has_strict_defaults: bool,
     /// Errors of ordinary load that begin with the faults and outlast them prevent a pass, instead of being a warning.
     pub compares_load: bool,
+    /// A replica whose state comes from another node keeps the test from passing, instead of causing a warning.
+    pub(crate) needs_local_state: bool,
     /// Failed assertions and crashes count although a script restarts the server, and native clients are awaited.
     pub counts_every_failure: bool,
 }
@@ -168,6 +173,7 @@ impl Edition {
             has_all_faults: number >= 3,
             has_strict_defaults: number >= 3,
             compares_load: number >= 3,
+            needs_local_state: number >= 3,
             counts_every_failure: number >= 3,
         })
     }

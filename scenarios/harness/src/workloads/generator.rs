@@ -126,6 +126,7 @@ impl Generator {
     pub fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<Op> {
         match task {
             ProbeOp::Read => self.final_reads(1).into_iter().next(),
+            ProbeOp::Drawn(_) => None,
             ProbeOp::Write => {
                 let write = self.write(None, random);
                 if let Op::Write { key, value } = write {

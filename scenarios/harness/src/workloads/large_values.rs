@@ -46,6 +46,11 @@ pub fn abbreviate(value: &str) -> String {
     intact().unwrap_or_else(|| format!("damaged: {value:.SHOWN$}…, {} bytes", value.len()))
 }
 
+/// Returns the number of letters of a large value, given in its short form.
+pub(crate) fn length(short: &str) -> Option<usize> {
+    short.strip_suffix(".…")?.split_once('.')?.1.parse().ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -130,4 +130,6 @@ pub struct Bias {
     /// Whether to send the operation to the server that answered the previous one. Spikes set this, because switching
     /// to a paused or partitioned server would block the client until its timeout.
     pub keeps_server: bool,
+    /// Whether to use also the features of a store that this seed leaves out, but not the one that erases all data.
+    pub has_all_features: bool,
 }

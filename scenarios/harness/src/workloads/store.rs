@@ -191,7 +191,14 @@ impl StoreGenerator {
     }
 
     fn draws(&self, feature: Feature, percent: u64, rng: &mut SmallRng) -> bool {
-        rng.percent(percent) && self.features.contains(&feature)
+        rng.percent(percent) && self.uses(feature)
+    }
+
+    fn uses(&self, feature: Feature) -> bool {
+        match self.registers.bias.has_all_features {
+            true => feature != Feature::Clear && self.supported.contains(&feature),
+            false => self.features.contains(&feature),
+        }
     }
 
     fn write(&self, key: u64, number: u64, rng: &mut SmallRng) -> StoreOp<u64> {
@@ -218,7 +225,7 @@ impl StoreGenerator {
     /// Sometimes picks a key that may have been written long ago, to test deletes of compacted data. It picks only even
     /// keys, so that the final reads of the odd ones can still reveal lost writes.
     fn old_key_to_delete(&self, rng: &mut SmallRng) -> Option<u64> {
-        if !self.features.contains(&Feature::Delete) || !rng.percent(8) {
+        if !self.uses(Feature::Delete) || !rng.percent(8) {
             return None;
         }
         let key = rng.below(self.expected.last_key_value()?.0 + 1) & !1;

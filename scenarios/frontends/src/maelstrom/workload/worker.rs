@@ -146,8 +146,14 @@ impl Worker {
             Err(_) => OpEnding::Unknown,
         };
         let error = result.as_ref().err().filter(|_| !ending.is_answer()).map(Failure::text);
-        let attempt =
-            Attempt { name: call_of(op, 0).f, access, during: called_at..world.now(), ending, error };
+        let attempt = Attempt {
+            name: call_of(op, 0).f,
+            access,
+            large_bytes: 0,
+            during: called_at..world.now(),
+            ending,
+            error,
+        };
         let journal = &mut *self.client.network.journal.borrow_mut();
         ending.count_in(journal.requests.entry(self.node.clone()).or_default());
         attempt

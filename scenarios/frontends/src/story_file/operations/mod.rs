@@ -24,8 +24,8 @@ use stormglass_check::printed::{
     Decoder, Described, Fields, Line, Role, error_text, looks_like_answer, with_answer,
 };
 use stormglass_harness::internal::cluster::{CatchUp, OpMeter, Purpose};
-use stormglass_harness::internal::history::{CheckVerdict, Checker, OpenCall, RunHistory};
-use stormglass_harness::internal::recovery::Attempt;
+use stormglass_harness::internal::history::{CheckVerdict, Checker, OpenCall, RunHistory, attempt_of};
+use stormglass_harness::internal::recovery::{Attempt, RequestClass};
 use stormglass_harness::internal::workloads::store::rare_operations;
 use stormglass_harness::internal::{Failure, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
@@ -190,6 +190,11 @@ impl Log {
     pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>, purpose: Purpose) -> Open {
         let Described { operation, text } = self.decoder.call(&fields);
         Open { call: self.history.call(client, operation, text, since, purpose), fields }
+    }
+
+    /// Returns the class of a call, without recording it.
+    pub(super) fn class_of(&self, fields: &Fields) -> RequestClass {
+        attempt_of(&self.decoder.call(fields).operation, Duration::ZERO).class()
     }
 
     /// Describes a call that will get no answer.

@@ -9,9 +9,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_check::printed::{Line, Role, error_text};
-use stormglass_harness::internal::cluster::{self, Driver, OpEnding, Pace, ProbeLog, Purpose, RehearsalStep};
+use stormglass_harness::internal::cluster::{
+    self, Driver, OpEnding, Pace, ProbeEnd, ProbeLog, Purpose, RehearsalStep,
+};
 use stormglass_harness::internal::recovery::{
-    Attempt, DataAccess, OpCategory, OperationKind, Probe, ProbeOp,
+    Attempt, DataAccess, OpCategory, OperationKind, Probe, ProbeOp, RequestClass,
 };
 use stormglass_harness::internal::verdict::{Expectation, Process, ProcessEnd, ProcessKind, ProcessLog};
 use stormglass_harness::internal::workloads::generator::Bias;
@@ -118,36 +120,54 @@ impl cluster::Adapter for Adapter {
         attempt.ending
     }
 
+    fn class_of(&self, operation: &Operation) -> RequestClass {
+        match operation {
+            Operation::Generated(request) => {
+                self.log().class_of(&self.run.setup.weights.recorded_call(request))
+            }
+            Operation::Own(name) => RequestClass::Read((*name).to_owned()),
+        }
+    }
+
+    fn op_of_probe(&mut self, probe: &Probe, random: u64) -> Option<Operation> {
+        let is_asked = |name: &&str| matches!(&probe.task, ProbeOp::Operation(asked) if asked == name);
+        match self.run.setup.weights.own_names().find(is_asked) {
+            Some(name) => Some(Operation::Own(name)),
+            None => self.workload.generator.borrow_mut().probe(&probe.task, random).map(Operation::Generated),
+        }
+    }
+
     async fn probe(
         &mut self,
         probe: &Probe,
-        random: u64,
+        operation: &Operation,
         keep: ProbeLog,
         limit: Duration,
-    ) -> Option<RehearsalStep> {
+    ) -> ProbeEnd {
         let run = self.run.clone();
-        let is_asked = |name: &&str| matches!(&probe.task, ProbeOp::Operation(asked) if asked == name);
-        let own = run.setup.weights.own_names().find(is_asked);
-        let operation = match own {
-            Some(name) => json!({"op": name}),
-            None => self.workload.generator.borrow_mut().probe(&probe.task, random)?,
-        };
         let server = run.setup.nodes.iter().position(|node| Some(&node.host.name) == probe.server.as_ref());
         let directed = server.filter(|_| servers_of(&run, self.member).len() > 1);
         let purpose = Purpose::Probe(if directed.is_some() { ProbeLog::InTrace } else { keep });
-        let Performed { attempt, line } = match own {
-            Some(name) => self.perform_own(name, limit).await?,
-            None => self.perform_generated(&operation, directed, purpose, limit).await?,
+        let performed = match operation {
+            Operation::Own(name) => self.perform_own(name, limit).await,
+            Operation::Generated(request) => self.perform_generated(request, directed, purpose, limit).await,
+        };
+        let Some(Performed { attempt, line }) = performed else {
+            return ProbeEnd { ending: OpEnding::Failed, step: None };
         };
         match probe.server.as_ref().and_then(|name| run.world.id(name)) {
             Some(server) => self.log().meter.add_request(self.host, server, &attempt),
             None => self.count(&attempt),
         }
-        run.stage.context().is_rehearsal().then(|| RehearsalStep {
-            request: operation.to_string(),
+        let step = run.stage.context().is_rehearsal().then(|| RehearsalStep {
+            request: match operation {
+                Operation::Own(name) => json!({"op": name}).to_string(),
+                Operation::Generated(request) => request.to_string(),
+            },
             answer: line.as_deref().map(text_of).or(attempt.error).unwrap_or_default(),
             ok: attempt.ending.is_answer(),
-        })
+        });
+        ProbeEnd { ending: attempt.ending, step }
     }
 
     fn needs_restart(&self) -> bool {
@@ -325,6 +345,7 @@ impl Adapter {
         let attempt = Attempt {
             name: name.into(),
             access: DataAccess::Read,
+            large_bytes: 0,
             during: called_at..world.now(),
             ending,
             error,

@@ -28,6 +28,7 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     ("sabotage::look_alikes_of_outages_pass", partial::look_alikes_of_outages_pass),
     ("sabotage::an_idle_server_must_be_declared", partial::an_idle_server_must_be_declared),
+    ("sabotage::a_state_must_be_that_of_its_own_server", partial::a_state_must_be_that_of_its_own_server),
     ("sabotage::the_correct_store_passes_in_every_setup", the_correct_store_passes_in_every_setup),
     ("sabotage::the_correct_store_passes_under_every_fault", the_correct_store_passes_under_every_fault),
 ];

@@ -107,3 +107,18 @@ pub(super) fn an_idle_server_must_be_declared() {
     run(&bench, &strict(&story), "spare").code(3).stdout("db2 exchanged no message");
     run(&bench, &strict(&story.replace("ready =", "idle = true\nready =")), "spare").code(0);
 }
+
+pub(super) fn a_state_must_be_that_of_its_own_server() {
+    let Some(bench) = Bench::new() else { return };
+    bench.0.write("state.sh", r#"echo '{"op":"get","key":0}' | "$1" adapt "$2""#);
+    let rehearse = |edition: u32, server: &str| {
+        let state = format!("state = ['/bin/sh', 'state.sh', './store', '{{address of {server}}}']\nready =");
+        let story = STORY.replace("ready =", &state).replace("commands.remove", "# ");
+        bench.0.write("s.toml", format!("edition = {edition}\n{story}"));
+        bench.0.call("rehearse s.toml")
+    };
+    // The second server forwards its requests, so it has no state while it is cut off.
+    rehearse(3, "{name}").code(0).stdout("state of db2 while it is cut off → not that of the others");
+    rehearse(3, "db1").code(3).stdout("the state of db2 comes from");
+    rehearse(2, "db1").code(0).stdout("warning: the state of db2 comes from");
+}

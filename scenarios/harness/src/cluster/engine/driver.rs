@@ -17,7 +17,7 @@ use super::pacer::{IdleClient, Pace, Pacer, RESTART};
 use super::{OpEnding, OpMeter, PhasePlan, Phases, ReplyTally};
 use crate::Stage;
 use crate::outcome::{Capability, RehearsalStep, RequestKind};
-use crate::recovery::Probe;
+use crate::recovery::{Probe, ProbeOp, RequestClass, WantedOp};
 use crate::support::SmallRng;
 use crate::workloads::generator::Bias;
 
@@ -41,6 +41,9 @@ const SLOW_PAUSE: Duration = Duration::from_secs(1);
 /// The timeout of a probe that is not expected to work.
 const BRIEF_TIMEOUT: Duration = Duration::from_millis(200);
 
+/// How often the workload is asked for an operation of a certain class.
+const MAX_DRAWS: usize = 300;
+
 /// Why an operation is performed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
@@ -57,6 +60,14 @@ pub enum ProbeLog {
     InHistory,
     /// Only in the trace, because the checks expect no write after the final reads.
     InTrace,
+}
+
+/// How a probe has ended.
+pub struct ProbeEnd {
+    /// The outcome of its operation.
+    pub ending: OpEnding,
+    /// In a rehearsal, the request and the answer as text for the transcript.
+    pub step: Option<RehearsalStep>,
 }
 
 /// A client that performs generated operations, and records them in the history.
@@ -76,15 +87,20 @@ pub trait Adapter {
     /// Performs and records an operation.
     fn perform(&mut self, op: &Self::Op, timeout: Duration) -> impl Future<Output = OpEnding>;
 
-    /// Performs a probe of the recovery, unless the workload has no such operation. In a rehearsal, it returns the
-    /// request and the answer as text for the transcript.
+    /// Returns the class of an operation, without performing it.
+    fn class_of(&self, op: &Self::Op) -> RequestClass;
+
+    /// Returns the operation that a probe asks for, if the workload has one.
+    fn op_of_probe(&mut self, probe: &Probe, random: u64) -> Option<Self::Op>;
+
+    /// Performs the operation of a probe.
     fn probe(
         &mut self,
         probe: &Probe,
-        random: u64,
+        op: &Self::Op,
         keep: ProbeLog,
         timeout: Duration,
-    ) -> impl Future<Output = Option<RehearsalStep>>;
+    ) -> impl Future<Output = ProbeEnd>;
 
     /// Returns whether its program must be started again for the next operation.
     fn needs_restart(&self) -> bool {
@@ -241,11 +257,43 @@ impl Driver {
                     self.reading.borrow_mut().retain(|other| other != name);
                 }
                 FinalTask::Probe { probe, keep, done } => {
-                    let timeout = if probe.is_brief { pace.timeout.min(BRIEF_TIMEOUT) } else { pace.timeout };
-                    _ = done.send(adapter.probe(&probe, rng.below(u64::MAX), keep, timeout).await);
+                    _ = done.send(self.perform_probe(adapter, pace, &probe, keep, rng.below(u64::MAX)).await);
                 }
             }
         }
+    }
+
+    async fn perform_probe(
+        &self,
+        adapter: &mut impl Adapter,
+        pace: Pace,
+        probe: &Probe,
+        keep: ProbeLog,
+        random: u64,
+    ) -> Option<RehearsalStep> {
+        let ProbeOp::Drawn(wanted) = &probe.task else {
+            let op = adapter.op_of_probe(probe, random)?;
+            let timeout = if probe.is_brief { pace.timeout.min(BRIEF_TIMEOUT) } else { pace.timeout };
+            return adapter.probe(probe, &op, keep, timeout).await.step;
+        };
+        let read_percent = match wanted {
+            WantedOp::Of(RequestClass::Read(_)) => Some(100),
+            WantedOp::Of(_) => Some(0),
+            WantedOp::Except(_) => self.plan.weights.read_percent,
+        };
+        let (bias, mut rng) =
+            (Bias { read_percent, has_all_features: true, ..Bias::default() }, SmallRng(random));
+        let op = (0..MAX_DRAWS).find_map(|_| {
+            Some(adapter.next(rng.below(u64::MAX), bias)).filter(|op| wanted.accepts(&adapter.class_of(op)))
+        })?;
+        // One adapter acts at a time, so this keeps the rate that all have together.
+        let pause = pace.pause / self.adapters.borrow().len() as u32;
+        sleep(if adapter.needs_restart() { pause.max(RESTART) } else { pause }).await;
+        let ProbeEnd { ending, step } = adapter.probe(probe, &op, keep, pace.timeout).await;
+        if ending == OpEnding::Unknown {
+            adapter.note_unknown(&op);
+        }
+        step
     }
 
     /// Performs the reads of one round, each until it is answered.

@@ -18,7 +18,7 @@ const MAX_EXAMINATIONS: usize = 5;
 const SETTLING: Duration = Duration::from_secs(2);
 
 /// The time for which one of these examinations waits for a write.
-const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Performs a probe, and adds it to the [`Availability`]. In a rehearsal it returns what was asked and answered.
 type PerformProbe<'a> = Box<dyn Fn(Probe) -> LocalBoxFuture<'a, Option<RehearsalStep>> + 'a>;

@@ -108,8 +108,9 @@ impl Phases {
         if !examiner.check_recovery(self.plan.strictness, self.recovery_timeout()).await {
             return false;
         }
-        let outages =
+        let mut outages =
             Vec::from_iter(self.pending_call(front_end).await.or_else(|| self.silent_server(participants)));
+        outages.extend(self.compare_load(participants, &examiner, keep).await);
         let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
         self.record(outages);
         may_pass
@@ -121,7 +122,9 @@ impl Phases {
         servers.retain(|server| server.depth == ProbeDepth::Everything);
         self.expect_recovery();
         let scope = ProbeScope { servers, is_read_only: true, ..ProbeScope::default() };
-        self.examiner(driver, scope, ProbeLog::InTrace).probe(self.recovery_timeout() - self.plan.recovery).await;
+        self.examiner(driver, scope, ProbeLog::InTrace)
+            .probe(self.recovery_timeout() - self.plan.recovery)
+            .await;
     }
 
     /// Returns whether each client must complete its final reads, because each can read without faults.

@@ -2,22 +2,19 @@
 //! `Phases::run` calls it.
 //!
 //! ```text
-//! workload ► examination ► state, writes, state ► actions ► examination ► leave, join ► graceful restart
+//! workload ► examination ► large requests ► state, writes, state ► actions ► examination ► leave, join ► restart
 //! ```
 //! The usual ending follows, so the history of all this is checked too.
 
 use std::future::pending;
-use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::convergence::reads_like_error;
-use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY, Server};
+use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY};
 use crate::outcome::{
-    Baseline, Capability, MissingEvidence, RequestKind, RunPass, Verdict, WorkingShare, excerpt,
+    Baseline, Capability, Experiment, MissingEvidence, RequestKind, RunPass, Verdict, WorkingShare, excerpt,
 };
 use crate::recovery::{PROBE_TIMEOUT, Probe, ProbeOp};
 use crate::support::span;
@@ -25,12 +22,6 @@ use crate::weather::{Kind, Strike, Target};
 
 /// The time for which the ordinary workload runs first.
 const WORKLOAD: Duration = Duration::from_secs(2);
-
-/// The maximum number of rounds of writes with which the rehearsal tries to change the replicas' `state` output.
-const STATE_ROUNDS: usize = 6;
-
-/// The most keys of the workload that one of these rounds overwrites.
-const STATE_KEYS: usize = 16;
 
 const DOWNTIME: Duration = Duration::from_millis(100);
 
@@ -47,6 +38,11 @@ impl Phases {
         match &participants.driver {
             Some(driver) => self.rehearse_operations(driver, front_end).await,
             None => self.evidence.set_baseline(Baseline::default(), Vec::new()),
+        }
+        if let Some(driver) = &participants.driver
+            && let RunPass::Rehearsal { experiment: Some(experiment), .. } = &self.pass
+        {
+            self.experiment(experiment, participants, driver, front_end).await;
         }
         for group in participants.groups_with_state() {
             self.rehearse_state(group, participants.driver.as_deref()).await;
@@ -72,7 +68,7 @@ impl Phases {
         }
     }
 
-    /// Ends the rehearsal, because the test cannot work.
+    /// Ends the rehearsal early.
     async fn give_up(&self, gap: MissingEvidence) {
         let failure = self.evidence.failure_of_gap(&gap);
         self.evidence.end(Verdict::Undecided, failure.violation);
@@ -99,75 +95,44 @@ impl Phases {
                 }
             }
         }
-        self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory)
-            .rehearse()
-            .await;
+        let examiner = self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory);
+        examiner.rehearse().await;
         // If no client can read, or none can write, the test cannot work. Other operations only cause a warning.
         for found in self.meter.with(|it| it.baseline.measurements.clone()) {
-            match found.capability {
+            match &found.capability {
                 _ if found.share != WorkingShare::Only(0) => {}
                 Capability::Clients(RequestKind::Read) => self.give_up(MissingEvidence::NoRead).await,
                 Capability::Clients(RequestKind::Write) => self.give_up(MissingEvidence::NoWrite).await,
                 Capability::Clients(RequestKind::Operation(name)) => {
-                    self.evidence.warn(format!("no `{name}` succeeded without faults"));
+                    let error = self.meter.with(|it| it.last_error_of(&found.capability)).unwrap_or_default();
+                    self.evidence.warn(format!("no `{name}` succeeded without faults: {}", excerpt(&error)));
                 }
                 _ => {}
             }
         }
+        if self.stage.context().switches().samples_load {
+            examiner.rehearse_classes().await;
+        }
     }
 
-    /// Checks that the state of some replica depends on the data. Otherwise equal states would show nothing.
-    async fn rehearse_state(&self, mut group: Vec<Rc<dyn Server>>, driver: Option<&Driver>) {
-        group.retain(|server| self.must_agree(server.as_ref()));
-        let read = || join_all(group.iter().map(|server| server.state()));
-        let show = |states: &[Result<String, String>], when: &str| {
-            for (server, state) in group.iter().zip(states) {
-                let (Ok(text) | Err(text)) = state;
-                let request = format!("state of {}{when}", self.world.name(server.id()));
-                self.evidence.transcribe(&request, text, state.is_ok());
-            }
-        };
-        let before = read().await;
-        show(&before, "");
-        let Some(driver) = driver.filter(|_| !group.iter().all(|it| it.has_static_state())) else { return };
-        let mut after = before.clone();
-        for round in 0..STATE_ROUNDS {
-            let mut tasks = vec![ProbeOp::Write];
-            // A state may show only some keys, and a plain probe writes a new one.
-            if round == 1 {
-                let keys = self.meter.with(|availability| availability.written_keys());
-                tasks.extend(keys.into_iter().take(STATE_KEYS).map(ProbeOp::WriteKey));
-            }
-            for task in tasks {
-                for client in driver.names() {
-                    driver.probe(Probe::new(client, task.clone()), ProbeLog::InHistory).await;
-                }
-            }
-            sleep(RETRY).await;
-            after = read().await;
-            if after != before {
-                break;
+    /// Performs an experiment, and ends the run.
+    async fn experiment(
+        &self,
+        experiment: &Experiment,
+        participants: &Participants,
+        driver: &Driver,
+        front_end: &dyn ClusterFrontEnd,
+    ) {
+        self.evidence.begin_experiment();
+        match experiment {
+            Experiment::CutOff => self.cut_off_replicas(participants, driver).await,
+            Experiment::Load { classes, warm_up } => {
+                let scope = self.scope(front_end, ProbeLog::InHistory);
+                let examiner = self.examiner(driver, scope, ProbeLog::InTrace);
+                self.evidence.add_load_samples(examiner.samples_without_faults(classes, *warm_up).await);
             }
         }
-        // A correct state may describe something else than the data, such as the members.
-        let must_change = self.plan.strictness.is_strict
-            || before.iter().flatten().next().is_some_and(|it| reads_like_error(it));
-        // Replication may be slow, so wait as long as the convergence check would.
-        let (give_up_at, mut pause) = (self.world.now() + self.plan.deadline, RETRY);
-        while must_change && after == before && self.world.now() < give_up_at {
-            sleep(pause.min(give_up_at - self.world.now())).await;
-            pause *= 2;
-            after = read().await;
-        }
-        show(&after, " after writes");
-        let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
-        let gap =
-            MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
-        match must_change {
-            // An obstacle says why the test would pass without testing what it should.
-            true => self.evidence.set_obstacle(&gap),
-            false => self.evidence.warn(self.plan.strictness.warning(&gap)),
-        }
+        self.give_up(MissingEvidence::StoryUnfinished).await;
     }
 
     async fn rehearse_membership(&self, participants: &Participants, member: NodeId) {

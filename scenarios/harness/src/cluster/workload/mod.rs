@@ -58,6 +58,8 @@ pub(crate) type Classify<Op> = Rc<dyn Fn(&Op) -> OperationClass>;
 pub(crate) struct OperationClass {
     pub(crate) name: String,
     pub(crate) access: DataAccess,
+    /// The length of the large value that it writes, or else 0.
+    pub(crate) large_bytes: usize,
 }
 
 /// How a history is recorded and checked.
@@ -125,10 +127,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             verbs: Vec::new(),
         };
         let classifier = model.clone();
-        let classify = Rc::new(move |op: &Op| OperationClass {
-            name: classifier.describe(op, None).verb.to_owned(),
-            access: access_of(&classifier, op),
-        });
+        let classify = Rc::new(move |op: &Op| classify(&classifier, op));
         let open_journal =
             move |stage: &Stage, tally: SharedTally, budget| -> Box<dyn OpHistory<Op, Reply>> {
                 let answers = tally.clone();
@@ -242,11 +241,12 @@ fn validate(rules: &CheckRules) -> Result<(), String> {
     Ok(())
 }
 
-fn access_of<M: Model>(model: &M, input: &M::Input) -> DataAccess {
-    match model.read_only(input, None) {
+fn classify<M: Model>(model: &M, input: &M::Input) -> OperationClass {
+    let access = match model.read_only(input, None) {
         true => DataAccess::Read,
         false => DataAccess::Write(model.key(input).map(str::to_owned).into_iter().collect::<Vec<_>>()),
-    }
+    };
+    OperationClass { name: model.describe(input, None).verb.to_owned(), access, large_bytes: 0 }
 }
 
 /// A workload during a run.
@@ -334,9 +334,7 @@ pub(crate) type SharedTally = Rc<RefCell<ReplyTally>>;
 /// `answer` or `fail`, unless the outcome is unknown. All get the same purpose. A reply of the wrong form ends the run.
 /// `is_valid` and `reopen` come between two rounds of final reads, and `record_end` comes last.
 pub(crate) trait OpHistory<Op, Reply> {
-    fn name(&self, op: &Op) -> String;
-
-    fn access(&self, op: &Op) -> DataAccess;
+    fn classify(&self, op: &Op) -> OperationClass;
 
     /// Describes the latest operation of a client, which had this purpose, with its answer if it has one.
     fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String>;
@@ -376,16 +374,12 @@ impl<M: Model> TypedHistory<M> {
 }
 
 impl<M: Model<Input: Clone>> OpHistory<M::Input, M::Output> for TypedHistory<M> {
-    fn name(&self, input: &M::Input) -> String {
-        self.history.with_model(|model| model.describe(input, None).verb.to_owned())
+    fn classify(&self, input: &M::Input) -> OperationClass {
+        self.history.with_model(|model| classify(model, input))
     }
 
     fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String> {
         self.history_for(purpose).describe_latest(client)
-    }
-
-    fn access(&self, input: &M::Input) -> DataAccess {
-        self.history.with_model(|model| access_of(model, input))
     }
 
     fn call(&self, client: &str, input: &M::Input, purpose: Purpose) -> Call {

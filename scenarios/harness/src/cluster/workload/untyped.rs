@@ -16,14 +16,14 @@ use crate::{Call, Stage};
 
 impl OperationClass {
     pub(crate) fn of(request: &Operation) -> OperationClass {
-        let Attempt { name, mut access, .. } = attempt_of(request, Duration::ZERO);
+        let Attempt { name, mut access, large_bytes, .. } = attempt_of(request, Duration::ZERO);
         if let DataAccess::Write(keys) = &mut access {
             // The keys of a transaction are JSON strings, so remove their quotes.
             for key in keys.iter_mut() {
                 key.retain(|c| c != '"');
             }
         }
-        OperationClass { name, access }
+        OperationClass { name, access, large_bytes }
     }
 }
 
@@ -36,12 +36,8 @@ pub(crate) struct UntypedHistory<Op, Reply> {
 
 // `unguarded` runs a closure as code of the simulator, so that no thread is preempted while it borrows the history.
 impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
-    fn name(&self, op: &Op) -> String {
-        unguarded(|| (self.classify)(op).name)
-    }
-
-    fn access(&self, op: &Op) -> DataAccess {
-        unguarded(|| (self.classify)(op).access)
+    fn classify(&self, op: &Op) -> OperationClass {
+        unguarded(|| (self.classify)(op))
     }
 
     fn describe_latest(&self, client: &str, _: Purpose) -> Option<String> {

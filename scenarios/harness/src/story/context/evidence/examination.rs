@@ -4,7 +4,9 @@ use std::cell::RefMut;
 use std::collections::BTreeMap;
 
 use super::RunEvidence;
-use crate::outcome::{Baseline, Examination, Measurement, MissingEvidence, RehearsalStep, excerpt};
+use crate::outcome::{
+    Baseline, Examination, LoadSample, Measurement, MissingEvidence, RehearsalStep, excerpt,
+};
 
 impl RunEvidence {
     pub(super) fn examination(&self) -> RefMut<'_, Examination> {
@@ -71,6 +73,20 @@ impl RunEvidence {
     /// Records how often each failing operation succeeded earlier, since those calls may have exhausted a resource.
     pub(crate) fn add_earlier_successes(&self, counts: BTreeMap<String, u64>) {
         self.examination().successes.extend(counts);
+    }
+
+    pub(crate) fn add_load_samples(&self, samples: Vec<LoadSample>) {
+        self.examination().load.extend(samples);
+    }
+
+    /// Drops the steps and warnings so far, which an experiment shares with the rehearsal.
+    pub(crate) fn begin_experiment(&self) {
+        self.examination().transcript.clear();
+        self.examination().warnings.clear();
+    }
+
+    pub(crate) fn request_cut_off(&self) {
+        self.examination().needs_cut_off = true;
     }
 
     pub(crate) fn note_repeated_actions(&self, names: impl Iterator<Item = String>) {

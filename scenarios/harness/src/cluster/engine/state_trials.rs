@@ -1,0 +1,218 @@
+//! Shows in the rehearsal that the convergence check can fail: writes must change the state of the replicas, but not
+//! that of one which is cut off.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use futures::future::join_all;
+use stormglass_checker::Sort;
+use stormglass_sim::NodeId;
+use stormglass_sim::time::sleep;
+
+use super::convergence::reads_like_error;
+use super::{Driver, Participants, Phases, ProbeLog, RETRY, Server};
+use crate::outcome::{MissingEvidence, excerpt};
+use crate::recovery::{Probe, ProbeOp};
+
+/// The maximum number of rounds of writes with which the rehearsal tries to change the replicas' `state` output.
+const STATE_ROUNDS: usize = 6;
+
+/// The most keys of the workload that one of these rounds overwrites.
+const STATE_KEYS: usize = 16;
+
+/// The most replicas of a group that are cut off in turn. Without the first, which may lead, no write may succeed.
+const MAX_CUT_OFF: usize = 2;
+
+type DescribedState = Result<String, String>;
+
+/// What the state of a replica does while that is cut off.
+enum CutOffState {
+    /// It differs from that of the others, or it cannot be read.
+    Own,
+    /// It comes from another node.
+    Foreign,
+    /// No state has changed, so nothing is known.
+    Unchanged,
+}
+
+impl Phases {
+    /// Checks that the state of some replica depends on the data. Otherwise equal states would show nothing.
+    pub(super) async fn rehearse_state(&self, mut group: Vec<Rc<dyn Server>>, driver: Option<&Driver>) {
+        group.retain(|server| self.must_agree(server.as_ref()));
+        let show = |states: &[DescribedState], when: &str| {
+            for (server, state) in group.iter().zip(states) {
+                let (Ok(text) | Err(text)) = state;
+                let request = format!("state of {}{when}", self.world.name(server.id()));
+                self.evidence.transcribe(&request, text, state.is_ok());
+            }
+        };
+        let before = states(&group).await;
+        show(&before, "");
+        let Some(driver) = driver.filter(|_| !group.iter().all(|it| it.has_static_state())) else { return };
+        let mut after = before.clone();
+        for round in 0..STATE_ROUNDS {
+            self.change_data(driver, round, ProbeLog::InHistory).await;
+            after = states(&group).await;
+            if after != before {
+                break;
+            }
+        }
+        // A correct state may describe something else than the data, such as the members.
+        let must_change = self.plan.strictness.is_strict
+            || before.iter().flatten().next().is_some_and(|it| reads_like_error(it));
+        if must_change && after == before {
+            after = self.await_states(&group, |states| states != before).await;
+        }
+        show(&after, " after writes");
+        if after != before && group.len() > 1 && !differ(&before) && !differ(&after) {
+            self.evidence.request_cut_off();
+        }
+        let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
+        let gap =
+            MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
+        match must_change {
+            // An obstacle says why the test would pass without testing what it should.
+            true => self.evidence.set_obstacle(&gap),
+            false => self.evidence.warn(self.plan.strictness.warning(&gap)),
+        }
+    }
+
+    /// Checks that the state of a replica is its own. Otherwise the states would be equal whatever the replicas hold.
+    pub(super) async fn cut_off_replicas(&self, participants: &Participants, driver: &Driver) {
+        for mut group in participants.groups_with_state() {
+            group.retain(|server| self.must_agree(server.as_ref()) && !server.has_static_state());
+            let asking = self.asking_other_replicas(&group).await;
+            let mut order = Vec::from_iter((0..group.len()).rev().filter(|_| group.len() > 1));
+            order.order_by_key(|index| !asking.contains(index));
+            for index in order.into_iter().take(MAX_CUT_OFF) {
+                let node = group[index].id();
+                let mut others = Vec::from_iter(participants.server_nodes());
+                others.extend(participants.clients.iter().map(|client| client.host));
+                others.retain(|other| *other != node);
+                let before = group[index].state().await;
+                self.world.partition(&[node], &others);
+                let found = self.while_cut_off(driver, &group, index, &before, asking.contains(&index)).await;
+                self.world.heal();
+                let name = self.world.name(node);
+                let request = format!("state of {name} while it is cut off");
+                match found {
+                    CutOffState::Unchanged => continue,
+                    CutOffState::Own => self.evidence.transcribe(&request, "not that of the others", true),
+                    CutOffState::Foreign => {
+                        self.evidence.transcribe(&request, "comes from another node", false);
+                        let gap = MissingEvidence::StateNotLocal { name };
+                        match self.stage.context().edition().needs_local_state {
+                            true => self.evidence.set_obstacle(&gap),
+                            false => self.evidence.warn(gap.summary()),
+                        }
+                    }
+                }
+                break;
+            }
+        }
+    }
+
+    /// Writes while the replica at `index`, whose state was `before`, is cut off.
+    async fn while_cut_off(
+        &self,
+        driver: &Driver,
+        group: &[Rc<dyn Server>],
+        index: usize,
+        before: &DescribedState,
+        asks_other: bool,
+    ) -> CutOffState {
+        // An error alone shows nothing foreign, since a server may need a quorum to read its own data.
+        let is_own = |states: &[DescribedState]| states[index].is_err() || differ(states);
+        let mut has_changed = false;
+        for round in 0..STATE_ROUNDS {
+            self.change_data(driver, round, ProbeLog::InTrace).await;
+            let after = states(group).await;
+            has_changed |= after[index] != *before;
+            if has_changed && asks_other {
+                return CutOffState::Foreign;
+            } else if is_own(&after) {
+                return CutOffState::Own;
+            }
+        }
+        match has_changed {
+            false => CutOffState::Unchanged,
+            // All replicas may still be applying earlier writes.
+            true if is_own(&self.await_states(group, is_own).await) => CutOffState::Own,
+            true => CutOffState::Foreign,
+        }
+    }
+
+    /// Returns the indices of the replicas whose command does not ask their own node, but one that also supplies the
+    /// state of another replica.
+    async fn asking_other_replicas(&self, group: &[Rc<dyn Server>]) -> Vec<usize> {
+        let mut sources = Vec::new();
+        for server in group {
+            sources.push(self.sources_of_state(server.as_ref()).await);
+        }
+        let is_shared = |node| sources.iter().filter(|nodes| nodes.contains(node)).count() > 1;
+        let asks_other = |index: &usize| {
+            !sources[*index].contains(&group[*index].id()) && sources[*index].iter().any(is_shared)
+        };
+        (0..group.len()).filter(asks_other).collect()
+    }
+
+    /// Returns the nodes that the command `state` of a server talks to, or else the server's own.
+    async fn sources_of_state(&self, server: &dyn Server) -> BTreeSet<NodeId> {
+        let (node, since) = (server.id(), self.world.now());
+        let local_messages = self.world.data_messages(node, node);
+        _ = server.state().await;
+        let mut ends = self.world.connection_ends();
+        ends.retain(|end| end.node == node && end.is_outgoing && end.used_at >= since);
+        // The command has ended, whereas the processes of the server still run.
+        let running = if ends.is_empty() { Vec::new() } else { self.world.threads_of(node) };
+        ends.retain(|end| {
+            end.owner.as_ref().is_some_and(|owner| running.iter().all(|it| it.pid != owner.pid))
+        });
+        let is_local = ends.is_empty() || self.world.data_messages(node, node) > local_messages;
+        ends.iter().map(|end| end.peer).chain(is_local.then_some(node)).collect()
+    }
+
+    /// Has each client write, and gives the replicas a moment to follow.
+    async fn change_data(&self, driver: &Driver, round: usize, keep: ProbeLog) {
+        let mut tasks = vec![ProbeOp::Write];
+        // A state may show only some keys, and a plain probe writes a new one.
+        if round == 1 {
+            let keys = self.meter.with(|availability| availability.written_keys());
+            tasks.extend(keys.into_iter().take(STATE_KEYS).map(ProbeOp::WriteKey));
+        }
+        for task in tasks {
+            for client in driver.names() {
+                driver.probe(Probe::new(client, task.clone()), keep).await;
+            }
+        }
+        sleep(RETRY).await;
+    }
+
+    /// Reads the states until `suffices` accepts them. Replication may be slow, so it waits as long as the convergence
+    /// check would.
+    async fn await_states(
+        &self,
+        group: &[Rc<dyn Server>],
+        suffices: impl Fn(&[DescribedState]) -> bool,
+    ) -> Vec<DescribedState> {
+        let (give_up_at, mut pause) = (self.world.now() + self.plan.deadline, RETRY);
+        loop {
+            sleep(pause.min(give_up_at.saturating_sub(self.world.now()))).await;
+            pause *= 2;
+            let found = states(group).await;
+            if suffices(&found) || self.world.now() >= give_up_at {
+                return found;
+            }
+        }
+    }
+}
+
+async fn states(group: &[Rc<dyn Server>]) -> Vec<DescribedState> {
+    join_all(group.iter().map(|server| server.state())).await
+}
+
+/// Returns whether two replicas have described different states.
+fn differ(states: &[DescribedState]) -> bool {
+    let mut described = states.iter().flatten();
+    described.next().is_some_and(|first| described.any(|other| other != first))
+}

@@ -1,0 +1,103 @@
+//! The comparison of ordinary load with the rehearsal's.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::time::Duration;
+
+use stormglass::cluster::{Feature, OpError, StoreOp, Workload};
+use stormglass::{Stage, Weather, story};
+
+use super::{Ran, run};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+const VARIANTS: [&str; 7] =
+    ["every-fourth", "large-values", "wide-scans", "always-aborts", "slow-recovery", "quota", "size-limit"];
+
+/// Tests a store outside of its two nodes. The first three variants stay broken after a restart; the others are
+/// correct.
+async fn test(stage: Stage) {
+    let world = stage.world();
+    let nodes = ["n1", "n2"].map(|name| world.node(name, pending::<()>));
+    let data = RefCell::new(BTreeMap::<String, String>::new());
+    let (variant, requests) = (stage.bug().unwrap_or_default().to_owned(), Cell::new(0));
+    let cluster = stage
+        .cluster()
+        .servers("n", nodes)
+        .idle("n")
+        .weather(Weather::lasting(5 * SECOND, 5 * SECOND).crashes());
+    let call = async move |_, op: StoreOp| {
+        let count = requests.replace(requests.get() + 1);
+        let restarted_at =
+            nodes.into_iter().filter(|it| world.starts(*it) > 1).map(|it| world.started_at(it)).max();
+        let is_large = matches!(&op, StoreOp::Put { value, .. } if value.len() > 100);
+        let number = |key: &str| key[1..].parse::<u64>().unwrap();
+        let is_wide = matches!(&op, StoreOp::Scan { from, to } if number(to) > number(from) + 1);
+        let fails = match variant.as_str() {
+            "every-fourth" => restarted_at.is_some() && count % 4 == 0,
+            "large-values" => restarted_at.is_some() && is_large,
+            "wide-scans" => restarted_at.is_some() && is_wide,
+            "always-aborts" => world.stream("aborts").below(4) == 0,
+            "slow-recovery" => {
+                restarted_at.is_some_and(|at| world.now() < at + 90 * SECOND) && count % 4 == 0
+            }
+            "quota" => count > 400 && count % 4 == 0,
+            "size-limit" => is_large,
+            _ => false,
+        };
+        match op {
+            _ if fails => Err(OpError::from("no worker")),
+            StoreOp::Get { key } => Ok(data.borrow().get(&key).cloned().into()),
+            StoreOp::Put { key, value } => Ok(data.borrow_mut().insert(key, value).into()),
+            StoreOp::Scan { from, to } => Ok(Vec::from_iter(
+                data.borrow().range(from..to).map(|(key, value)| (key.clone(), value.clone())),
+            )
+            .into()),
+            other => unreachable!("{other:?}"),
+        }
+    };
+    cluster.run(Workload::store([Feature::LargeValues, Feature::Scan]), call).await;
+}
+
+#[story(edition = 3, seeds = 1, from = 1, native = true, catches = VARIANTS)]
+async fn binding(stage: Stage) {
+    test(stage).await;
+}
+
+#[story(edition = 2, seeds = 1, from = 1, native = true, catches = VARIANTS)]
+async fn earlier(stage: Stage) {
+    test(stage).await;
+}
+
+fn fuzz(story: &str, variant: &str) -> Ran {
+    let line =
+        format!("stormglass fuzz story/load_errors/{story} --bug {variant} --from 1 --seeds 4 --jobs 1");
+    run(tempfile::tempdir().unwrap().path(), &Vec::from_iter(line.split(' ')))
+}
+
+#[test]
+fn errors_that_outlast_the_faults_prevent_a_pass() {
+    fuzz("binding", "every-fourth").has(3, &["of the time", "no worker"]);
+    fuzz("binding", "large-values").has(3, &["a write of", "no worker"]);
+    fuzz("binding", "wide-scans").has(3, &["a `scan` fails", "no worker"]);
+}
+
+#[test]
+fn an_earlier_edition_only_warns() {
+    fuzz("earlier", "every-fourth").has(0, &["fails more often", "no worker"]);
+}
+
+#[test]
+fn errors_that_cease_or_need_no_fault_pass() {
+    for variant in ["always-aborts", "slow-recovery", "quota", "size-limit"] {
+        fuzz("binding", variant).has(0, &[]);
+    }
+}
+
+#[test]
+fn requests_that_never_work_are_quoted() {
+    let line = ["stormglass", "rehearse", "story/load_errors/binding", "--bug", "size-limit"];
+    run(tempfile::tempdir().unwrap().path(), &line)
+        .has(0, &["no write of a large value succeeded", "no worker"]);
+}
