@@ -129,10 +129,10 @@ pub(crate) fn locate(thread: &ThreadState, is_own: bool) -> Option<String> {
     frames.iter().find(|frame| frame.is_own()).or(frames.first().filter(|_| !is_own)).map(Frame::to_string)
 }
 
-/// Returns the function on a thread's stack that is at the line of `place`, which is `FILE:LINE:COLUMN`.
-pub(crate) fn function_at(thread: &ThreadState, place: &str) -> Option<String> {
-    let line = place.rsplit_once(':')?.0.rsplit('/').next();
-    let is_there = |frame: &Frame| frame.source.as_ref().is_some_and(|it| it.rsplit('/').next() == line);
+/// Returns the function on a thread's stack that is at `line`, which is `FILE:LINE` without folders.
+pub(crate) fn function_at(thread: &ThreadState, line: &str) -> Option<String> {
+    let is_there =
+        |frame: &Frame| frame.source.as_ref().is_some_and(|it| it.rsplit('/').next() == Some(line));
     top_names(&[frames(thread).into_iter().find(is_there)?]).pop()
 }
 

@@ -24,6 +24,7 @@ pub(crate) const TESTS: &[Test] = &[
         equal_statements_of_two_functions_are_two_failures,
     ),
     ("sanitizers::a_report_may_follow_an_unfinished_line", a_report_may_follow_an_unfinished_line),
+    ("sanitizers::a_place_may_have_any_path_and_no_column", a_place_may_have_any_path_and_no_column),
     ("sanitizers::a_quotation_is_no_report", a_quotation_is_no_report),
     ("sanitizers::a_race_of_go_fails", a_race_of_go_fails),
 ];
@@ -92,7 +93,24 @@ fn a_report_may_follow_an_unfinished_line() {
     let Some(folder) = server("undefined") else { return };
     with_node(&folder, "run = './server quote overflow'\nenv.VALUE = 'request 7: paying...'", FUZZ)
         .code(1)
-        .stdout("signed integer overflow in pay");
+        .stdout("signed integer overflow in pay")
+        .stdout("signed integer overflow in tip");
+}
+
+fn a_place_may_have_any_path_and_no_column() {
+    let Some(folder) = story("", "") else { return };
+    // gcc omits a column that is this large.
+    let source = format!(
+        "#include <stdio.h>\nvolatile int n = 2147483647;\nint main() {{\n\
+         #line 7 \"my code/v=1/a.c\"\n n += 1;\n\
+         #line 7 \"b.c\"\n{} n -= 1;\n\
+         #line 7 \"c.c\"\n fputs(\"adding\", stderr);\n n += 1;\n}}",
+        " ".repeat(5000)
+    );
+    fs::write(folder.path().join("main.c"), source).unwrap();
+    finish(Command::new("cc").args(["-fsanitize=undefined", "main.c"]).current_dir(&folder)).code(0);
+    let ran = call(folder.path(), "exec --from 1 --seeds 1 --shrink-time 0 -- ./a.out").code(1);
+    ran.stdout("overflow in a.c, column").stdout("overflow in b.c").stdout("overflow in c.c, column");
 }
 
 fn a_quotation_is_no_report() {

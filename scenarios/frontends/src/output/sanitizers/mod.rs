@@ -1,6 +1,7 @@
 //! Records the reports of sanitizers in a program's output. Most sanitizers let the program continue, or turn its
 //! crash into an ordinary exit.
 
+mod place;
 mod report;
 
 use std::cell::RefCell;
@@ -12,10 +13,11 @@ use memchr::memmem;
 use stormglass_harness::Stage;
 use stormglass_harness::internal::coverage::content_of;
 use stormglass_harness::internal::verdict::SanitizerReport;
+use stormglass_sim::guard;
 use stormglass_sim::process::{ProcessCode, Program, Stream, ThreadState};
-use stormglass_sim::{NodeId, guard};
 
-use self::report::{Body, Report};
+use self::report::{Body, Report, UBSAN_HANDLERS};
+use super::text::contains_any;
 use super::{LINE_LENGTH, shown, without_colors};
 use crate::stack;
 
@@ -51,8 +53,8 @@ pub(crate) fn watch(program: Program, stage: &Stage, name: &str, role: &str) -> 
 impl Reader {
     fn read(self: &Rc<Self>, stream: Stream, line: &[u8]) {
         let line = String::from_utf8_lossy(line.trim_ascii_end());
-        let may_begin =
-            line.contains("Sanitizer: ") || line.contains("runtime error: ") || line.ends_with("DATA RACE");
+        let may_begin = contains_any(&line, &["Sanitizer: ", "runtime error: ", "ubsan: "])
+            || line.ends_with("DATA RACE");
         if let Some(report) = may_begin.then(|| self.begin(&without_colors(&line))).flatten() {
             self.close();
             self.open.replace(Some(Open { report, stream, at: self.stage.world().now() }));
@@ -72,37 +74,37 @@ impl Reader {
 
     /// Returns the report that this line begins, unless it is a quotation or a crash that a fault explains.
     fn begin(&self, line: &str) -> Option<Report> {
-        let whole = Report::begin(line);
-        let has_prefix = whole.is_none();
-        let mut report = whole.or_else(|| Report::begin_after_prefix(line))?;
+        let mut report = Report::begin(line)?;
         let world = self.stage.world();
-        let Some(node) = world.printing_node() else { return (!has_prefix).then_some(report) };
+        let Some(node) = world.printing_node() else {
+            let is_doubtful = matches!(&report.body, Body::Line { place, .. } if !place.is_unmistakable());
+            return (!is_doubtful).then_some(report);
+        };
         if report.is_of_signal() && self.stage.context().faults.has_fault_that_explains_crash(node) {
             return None;
         }
         let threads = world.threads_of(node);
-        if !self.has_author(node, &threads, &report) {
-            return None;
-        }
-        if let Body::Line { place, function } = &mut report.body {
-            *function =
-                guard::suspend(|| threads.iter().find_map(|thread| stack::function_at(thread, place)));
-            // Only a thread at that line tells it from a log message that quotes a report.
-            if has_prefix && function.is_none() {
-                return None;
-            }
-        }
-        Some(report)
-    }
-
-    /// Returns whether a process of the node has the code to print a report, and the pid if it names one.
-    fn has_author(&self, node: NodeId, threads: &[ThreadState], report: &Report) -> bool {
-        let mut processes = self.stage.world().exited_processes_of(node);
-        processes.extend(threads.iter().map(|it| ProcessCode { pid: it.pid, code: it.code.clone() }));
-        processes.retain(|it| report.pid.is_none_or(|pid| pid == it.pid));
+        // The author has the code to print a report, and the pid if it names one.
+        let mut authors = world.exited_processes_of(node);
+        authors.extend(threads.iter().map(|it| ProcessCode { pid: it.pid, code: it.code.clone() }));
+        authors.retain(|it| report.pid.is_none_or(|pid| pid == it.pid));
         let is_loaded =
-            |mark: &str| processes.iter().flat_map(|it| &it.code).any(|code| has_mark(&code.file, mark));
-        guard::suspend(|| report.marks().into_iter().all(is_loaded))
+            |mark: &str| authors.iter().flat_map(|it| &it.code).any(|code| has_mark(&code.file, mark));
+        guard::suspend(|| {
+            report.marks().into_iter().all(is_loaded).then_some(())?;
+            if let Body::Line { place, function } = &mut report.body {
+                let is_whole = place.is_unmistakable() && place.mark().is_none_or(is_loaded);
+                if !is_whole {
+                    place.remove_prefix(is_loaded);
+                }
+                let line = place.file_and_line();
+                *function = threads.iter().find_map(|thread| stack::function_at(thread, line.as_ref()?));
+                // UBSan does not end the program's unfinished line. Only a thread that is reporting tells such a
+                // report from a log message that quotes one.
+                (is_whole || function.is_some() || threads.iter().any(is_in_ubsan)).then_some(())?;
+            }
+            Some(report)
+        })
     }
 
     fn close(&self) {
@@ -123,6 +125,10 @@ impl Reader {
         };
         self.stage.context().evidence.add_sanitizer_report(report);
     }
+}
+
+fn is_in_ubsan(thread: &ThreadState) -> bool {
+    stack::frames(thread).iter().any(|frame| frame.function.starts_with(UBSAN_HANDLERS))
 }
 
 /// Returns whether a program or library contains a text. Each text is searched for once in each run.

@@ -2,8 +2,9 @@
 
 use stormglass_harness::internal::ErrorOrigin;
 
+use super::place::Place;
 use crate::output::errors::Races;
-use crate::output::text::{contains_any, file_and_column, file_name, is_number};
+use crate::output::text::{contains_any, is_number};
 use crate::stack::{Frame, top_names};
 
 /// A report without its last line ends after this many.
@@ -14,6 +15,11 @@ const SIGNALS: [&str; 6] = ["SEGV", "BUS", "ILL", "FPE", "ABRT", "TRAP"];
 
 /// The name of an option that the runtimes of all these detectors have. No report contains it.
 const RUNTIME_MARK: &str = "strip_path_prefix";
+
+const UBSAN: &str = "UndefinedBehaviorSanitizer";
+
+/// How the functions begin that compiled code calls to report undefined behaviour.
+pub(super) const UBSAN_HANDLERS: &str = "__ubsan_handle_";
 
 pub(super) struct Report {
     pub(super) detector: String,
@@ -30,16 +36,18 @@ pub(super) enum Body {
         stacks: Vec<Vec<Frame>>,
         summary: Option<String>,
     },
-    /// UBSan prints one line, which has `FILE:LINE:COLUMN` and no function.
+    /// UBSan prints one line, which names no function.
     Line {
-        place: String,
+        place: Place,
         function: Option<String>,
     },
+    /// Clang's minimal runtime of UBSan prints only the kind of error, and perhaps an address.
+    Minimal,
     Go(Races),
 }
 
 impl Report {
-    /// Returns a report if the whole line is the first of one.
+    /// Returns a report if the line looks like the first of one.
     pub(super) fn begin(line: &str) -> Option<Report> {
         let report = |detector: &str, pid, text: &str, body| {
             let details = [" on ", " (", ": ", " 0x"].iter().filter_map(|start| text.find(start)).min();
@@ -50,14 +58,12 @@ impl Report {
         if races.read(line) {
             return report("Go's race detector", None, "data race", Body::Go(races));
         }
-        if let Some((place, text)) = line.split_once(": runtime error: ").filter(|(place, _)| is_place(place))
-        {
-            return report(
-                "UndefinedBehaviorSanitizer",
-                None,
-                text,
-                Body::Line { place: place.to_owned(), function: None },
-            );
+        if let Some((place, text)) = line.split_once(": runtime error: ") {
+            return report(UBSAN, None, text, Body::Line { place: Place::parse(place), function: None });
+        }
+        if let Some(text) = line.strip_prefix("ubsan: ") {
+            let kind = text.split(" by 0x").next().filter(|it| it.contains('-') && !it.contains(' '))?;
+            return report(UBSAN, None, kind, Body::Minimal);
         }
         let (pid, rest) = match line.strip_prefix("WARNING: ") {
             Some(rest) => (rest.strip_suffix(')')?.rsplit_once("(pid=")?.1, rest),
@@ -71,20 +77,12 @@ impl Report {
         report(detector, Some(pid.parse().ok()?), text, Body::Stacks { stacks: Vec::new(), summary: None })
     }
 
-    /// Returns a report of UBSan that follows other text, since UBSan does not end the program's unfinished line.
-    pub(super) fn begin_after_prefix(line: &str) -> Option<Report> {
-        let (head, _) = line.split_once(": runtime error: ")?;
-        let place = head.rsplit([' ', '\r', '/']).next()?.trim_start_matches('.');
-        let mut report = Report::begin(&line[head.len() - place.len()..]).filter(|_| is_place(place))?;
-        report.lines = vec![line.to_owned()];
-        Some(report)
-    }
-
     /// Returns the texts that the program and libraries of its author must contain.
     pub(super) fn marks(&self) -> Vec<&str> {
         match &self.body {
             Body::Stacks { .. } => vec![RUNTIME_MARK, self.detector.as_str()],
-            Body::Line { place, .. } => vec![RUNTIME_MARK, "UBSAN_OPTIONS", file_name(place)],
+            Body::Line { .. } => vec![RUNTIME_MARK, "UBSAN_OPTIONS"],
+            Body::Minimal => vec![UBSAN_HANDLERS, "_minimal\0", &self.kind],
             Body::Go(_) => vec![RUNTIME_MARK, "GORACE"],
         }
     }
@@ -106,7 +104,7 @@ impl Report {
                     stacks.last_mut().into_iter().for_each(|stack| stack.extend(frame(text)));
                 }
             }
-            Body::Go(_) | Body::Line { .. } => {}
+            Body::Go(_) | Body::Line { .. } | Body::Minimal => {}
         }
     }
 
@@ -114,7 +112,7 @@ impl Report {
         match &self.body {
             _ if self.lines.len() >= MAX_LINES => true,
             Body::Stacks { summary, .. } => summary.is_some(),
-            Body::Line { .. } => true,
+            Body::Line { .. } | Body::Minimal => true,
             Body::Go(races) => !races.found.is_empty(),
         }
     }
@@ -135,10 +133,11 @@ impl Report {
                 tops
             }
             Body::Stacks { stacks, .. } => stacks.first().map(|it| top_names(it)).unwrap_or_default(),
-            Body::Line { place, function: Some(function) } => {
-                vec![format!("{function} ({})", file_and_column(place))]
-            }
-            Body::Line { place, function: None } => vec![file_and_column(place)],
+            Body::Line { place, function } => match (function, place.file_and_column()) {
+                (Some(function), Some(file)) => vec![format!("{function} ({file})")],
+                (_, file) => Vec::from_iter(file),
+            },
+            Body::Minimal => Vec::new(),
             Body::Go(races) => races.found.first().map(|it| it.frames.clone()).unwrap_or_default(),
         };
         ErrorOrigin { frames, ..ErrorOrigin::of(&self.kind) }
@@ -148,18 +147,10 @@ impl Report {
     pub(super) fn origin_of_exit(&self) -> ErrorOrigin {
         match &self.body {
             Body::Stacks { summary: Some(summary), .. } => ErrorOrigin::of(summary),
-            Body::Stacks { .. } | Body::Line { .. } => ErrorOrigin::of(&self.lines[0]),
+            Body::Stacks { .. } | Body::Line { .. } | Body::Minimal => ErrorOrigin::of(&self.lines[0]),
             Body::Go(_) => self.origin(),
         }
     }
-}
-
-/// Returns whether a text is nothing but `FILE:LINE:COLUMN`.
-fn is_place(text: &str) -> bool {
-    let mut parts = text.rsplitn(3, ':');
-    let is_file =
-        |it: &str| !it.contains([':', '"', '\'', '=']) && (it.starts_with('/') || !it.contains(' '));
-    text == "<unknown>" || parts.by_ref().take(2).all(is_number) && parts.next().is_some_and(is_file)
 }
 
 /// Parses `ADDRESS in FUNCTION FILE:LINE (MODULE+OFFSET) (BuildId: …)`, of which any part may be missing.
