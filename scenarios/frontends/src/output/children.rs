@@ -36,8 +36,10 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         if child.has_printed_last {
             unused.take().iter().for_each(|line| own.read(line.stream, &line.text));
         }
-        let origin =
-            ErrorOrigin { message: own.origin(child.exit).message, ..reader.borrow().stack(child.exit) };
+        let origin = ErrorOrigin {
+            message: own.finish(child.exit).origin.message,
+            ..reader.borrow().stack(child.exit)
+        };
         let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
         log.child_ended(ChildExit { name, exit: child.exit, origin });
     })

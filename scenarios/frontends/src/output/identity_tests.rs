@@ -196,3 +196,14 @@ fn the_last_error_outlives_ordinary_output() {
     assert_eq!(last_error("TypeError: no").unwrap(), "TypeError: no");
     assert_eq!(last_error("TypeError: no\n12:00 ERROR no lock").unwrap(), "no lock");
 }
+
+#[test]
+fn native_frames_after_an_error_do_not_identify_it() {
+    for count in [2, 40] {
+        let stack = format!("Stack trace:\n{}", "/lib/db.so(+0x1f) [0x7f1f]\n".repeat(count));
+        assert_eq!(keys(&format!("TypeError: no\n{stack}")), ["exit 1: app: TypeError: no"]);
+        let origin = read(&format!("the log is torn\n{stack}")).finish(Exit::Code(1)).origin;
+        assert_eq!(origin.message.unwrap(), "the log is torn");
+        assert!(origin.superseded.unwrap().message.unwrap().starts_with("/lib/db.so"));
+    }
+}

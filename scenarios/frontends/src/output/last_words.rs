@@ -6,6 +6,7 @@ use std::time::Duration;
 use stormglass_harness::internal::{LogLevel, LogLine};
 
 use super::errors::{is_exit_notice, names_obstacle};
+use super::native_stacks::is_part_of_stack;
 use super::text::{is_listed, words};
 use super::{LINE_LENGTH, without_colors};
 
@@ -31,10 +32,14 @@ struct Line {
 
 impl LastWords {
     pub(super) fn read(&mut self, at: Duration, line: &[u8]) {
+        let line = &line[..line.len().min(LINE_LENGTH)];
+        if line.trim_ascii().is_empty() || is_part_of_stack(&String::from_utf8_lossy(line)) {
+            return;
+        }
         if self.lines.len() == MAX_LINES {
             self.lines.pop_front();
         }
-        self.lines.push_back(Line { at, text: line[..line.len().min(LINE_LENGTH)].to_vec() });
+        self.lines.push_back(Line { at, text: line.to_vec() });
     }
 
     /// Returns the warning or complaint that the program has printed just before its exit at `now`.

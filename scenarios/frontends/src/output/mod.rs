@@ -7,6 +7,7 @@ pub(crate) mod failing_stack;
 #[cfg(test)]
 mod identity_tests;
 mod last_words;
+mod native_stacks;
 mod released;
 mod requests;
 mod runners;
@@ -33,6 +34,9 @@ pub(crate) use symptoms::without_colors;
 const LINES: usize = 20;
 const LINE_LENGTH: usize = 300;
 
+/// The number of consecutive native frames in a witness. More would displace the error before them.
+const FRAMES: usize = 8;
+
 /// How the line begins that names a failure. A backtrace, or the output of further tests, may follow it.
 const HEADINGS: [&str; 7] =
     ["panic:", "fatal", "--- fail", "fail:", "exception in thread", "thread '", "assertion"];
@@ -43,11 +47,20 @@ struct Tail {
     lines: VecDeque<Vec<u8>>,
     /// Of the lines before these, the last heading and the line after it.
     heading: Vec<Vec<u8>>,
+    /// The number of native frames with which the output ends.
+    frames: usize,
 }
 
 impl Tail {
     fn push(&mut self, line: &[u8]) {
-        self.lines.push_back(line[..line.len().min(LINE_LENGTH)].to_vec());
+        let line = &line[..line.len().min(LINE_LENGTH)];
+        self.frames =
+            if native_stacks::is_frame(&String::from_utf8_lossy(line)) { self.frames + 1 } else { 0 };
+        match self.frames.checked_sub(FRAMES + 1) {
+            None => self.lines.push_back(line.to_vec()),
+            Some(0) => self.lines.push_back("…".into()),
+            Some(_) => {}
+        }
         if self.lines.len() > LINES
             && let Some(oldest) = self.lines.pop_front()
         {

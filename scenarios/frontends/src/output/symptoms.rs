@@ -12,6 +12,7 @@ use stormglass_harness::internal::{ErrorOrigin, Symptoms};
 use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
 
 use super::errors::Errors;
+use super::native_stacks::is_part_of_stack;
 use super::released::ReleasedReader;
 use super::requests::FailedRequest;
 use super::runners::Runners;
@@ -34,8 +35,9 @@ static LEVEL: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(b"level\"
 pub(super) struct SymptomReader {
     errors: Errors,
     failed_request: FailedRequest,
-    /// The errors since the program has last survived a request's exception.
-    later_errors: Option<Errors>,
+    /// The errors without what has misled version 0.2.2: a request's exception that the program has survived, and
+    /// native stack traces. It is `None` until the program prints either.
+    telling_errors: Option<Errors>,
     runners: Runners,
     released: ReleasedReader,
     crash: Option<Crash>,
@@ -70,7 +72,7 @@ impl SymptomReader {
     /// Notes that the program still runs at this time.
     pub(super) fn advance_to(&mut self, now: Duration) {
         if self.failed_request.take_survived(now) && self.errors.is_of_thread() {
-            self.later_errors = Some(Errors::default());
+            self.telling_errors = Some(Errors::default().without_stacks());
         }
     }
 
@@ -86,8 +88,11 @@ impl SymptomReader {
             return;
         }
         let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(MAX_LINE)]));
+        if self.telling_errors.is_none() && is_part_of_stack(&line) {
+            self.telling_errors = Some(self.errors.clone().without_stacks());
+        }
         self.errors.read(stream, &line);
-        self.later_errors.iter_mut().for_each(|errors| errors.read(stream, &line));
+        self.telling_errors.iter_mut().for_each(|errors| errors.read(stream, &line));
         self.runners.read(stream, &line);
         self.released.read(stream, &line);
     }
@@ -95,9 +100,9 @@ impl SymptomReader {
     pub(super) fn finish(mut self, exit: Exit) -> Symptoms {
         let mut origin = self.origin(exit);
         // A poisoned lock shows that the earlier panic did harm after all.
-        let is_unrelated = |later: &Errors| !later.latest().is_some_and(|it| it.contains("PoisonError"));
-        if let Some(later) = self.later_errors.take().filter(is_unrelated) {
-            self.errors = later;
+        let is_unrelated = |errors: &Errors| !errors.latest().is_some_and(|it| it.contains("PoisonError"));
+        if let Some(telling) = self.telling_errors.take().filter(is_unrelated) {
+            self.errors = telling;
             let own = self.origin(exit);
             origin = ErrorOrigin { superseded: (origin != own).then(|| Box::new(origin)), ..own };
         }
@@ -119,7 +124,7 @@ impl SymptomReader {
     }
 
     /// Returns the main reason that the program would have if it ended now in this way.
-    pub(super) fn origin(&self, exit: Exit) -> ErrorOrigin {
+    fn origin(&self, exit: Exit) -> ErrorOrigin {
         self.reasons(exit).next().unwrap_or_else(|| ErrorOrigin {
             message: self.errors.last_line().filter(|_| self.is_deliberate(exit)),
             ..self.stack(exit)

@@ -13,11 +13,15 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::task;
 use stormglass_sim::time::timeout;
 
-use super::engine::OpEnding;
+use super::engine::{ErrorSource, OpEnding};
 use crate::support::span;
 
 /// The extra time that a task gets to report a timeout. If it does not, it counts as blocked.
 const GRACE: Duration = Duration::from_millis(1);
+
+/// The error of a call into an embedded library whose process has ended. It is the only `OpError::Other` of a call
+/// that does not come from the user.
+pub(super) const DIED_IN_CALL: &str = "the process has died during the call";
 
 pub(super) type UserCall<C, Op, Reply> =
     Box<dyn Fn(&mut C, Op) -> LocalBoxFuture<'_, Result<Reply, OpError>>>;
@@ -47,6 +51,7 @@ pub(super) struct NoReply {
     pub(super) ending: OpEnding,
     /// What the server did, worded to follow its name, as in "refused the operation".
     pub(super) what: String,
+    pub(super) source: ErrorSource,
 }
 
 pub(super) struct Caller<C, Op, Reply> {
@@ -66,10 +71,14 @@ struct ClientSession<C> {
 impl NoReply {
     /// Describes why a call has failed. If `error` is `None`, the call has timed out after `limit`.
     pub(super) fn new(error: Option<OpError>, limit: Duration) -> NoReply {
-        let unknown = |what| NoReply { ending: OpEnding::Unknown, what };
+        let source = match &error {
+            Some(OpError::Other(why)) if why != DIED_IN_CALL => ErrorSource::Program,
+            _ => ErrorSource::Simulator,
+        };
+        let unknown = |what| NoReply { ending: OpEnding::Unknown, what, source };
         match error {
             Some(OpError::Refused) => {
-                NoReply { ending: OpEnding::Failed, what: "refused the operation".into() }
+                NoReply { ending: OpEnding::Failed, what: "refused the operation".into(), source }
             }
             Some(OpError::Unknown) => unknown("left the outcome unknown".to_owned()),
             Some(OpError::Other(why)) => unknown(format!("failed: {why}")),
@@ -110,7 +119,11 @@ impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
         let connected = self.worker.within(limit, (self.functions.connect)(server)).await;
         connected.unwrap_or_else(|| Err("timed out".into())).map_err(|error| {
             let why = if let OpError::Other(why) = error { format!(": {why}") } else { String::new() };
-            NoReply { ending: OpEnding::Failed, what: format!("accepted no connection{why}") }
+            NoReply {
+                ending: OpEnding::Failed,
+                what: format!("accepted no connection{why}"),
+                source: ErrorSource::Simulator,
+            }
         })
     }
 }

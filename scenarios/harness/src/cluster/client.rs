@@ -1,6 +1,6 @@
 //! The clients of a cluster test in Rust: each passes generated operations to the user's function.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::caller::{Caller, UserFunctions};
-use super::engine::{Adapter, CatchUp, OpEnding, OpMeter, ProbeLog, Purpose, RehearsalStep};
+use super::engine::{Adapter, CatchUp, ErrorSource, OpEnding, OpMeter, ProbeLog, Purpose, RehearsalStep};
 use super::workload::ActiveWorkload;
 use crate::Stage;
 use crate::faults::membership::MemberStatus;
@@ -135,8 +135,10 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
         let (world, journal) = (shared.stage.world(), &shared.workload.journal);
         let host = world.id(&self.name).expect("a client has a node");
         let (call, called_at) = (journal.call(&self.name, op, purpose), world.now());
+        let error_source = Cell::new(ErrorSource::Program);
         let attempt = |since, ending, error| Attempt {
             error,
+            error_source: error_source.get(),
             name: journal.name(op),
             access: journal.access(op),
             during: since..world.now(),
@@ -172,6 +174,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
                 Err(error) => error,
             };
             self.last_error.replace(Some(format!("server {} {}", server + 1, error.what)));
+            error_source.set(error.source);
             count(error.ending, self.last_error.borrow().clone());
             if only.is_none() {
                 self.move_on();

@@ -323,7 +323,7 @@ impl<H: Send + Sync + 'static> Embedded<H> {
             match timeout(POLL, &mut reply).await {
                 Ok(result) => break result.unwrap_or(Err(OpError::Unknown)),
                 Err(_) if link.is_alive(world) => {}
-                Err(_) => return Err("the process has died during the call".into()),
+                Err(_) => return Err(super::caller::DIED_IN_CALL.into()),
             }
         };
         match result {

@@ -297,6 +297,7 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
         during: Duration::from_nanos(operation.call)..end,
         ending,
         error: None,
+        error_source: crate::outcome::ErrorSource::Program,
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::NodeId;
 
-use crate::support::quotes::{ErrorCounts, QuotedError};
+use crate::support::quotes::{ErrorCounts, ErrorSource, QuotedError};
 
 /// How often an action has run, by its outcomes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -232,7 +232,9 @@ impl Actions {
         self.failures.extend((*outcome != ActionEnd::Done).then_some(failure));
         if let ActionEnd::Failed(_) | ActionEnd::TimedOut = outcome {
             let subject = &format!("action {name}");
-            self.errors.add(QuotedError { subject, text: outcome.describe(), count: 1 });
+            let source =
+                if *outcome == ActionEnd::TimedOut { ErrorSource::Simulator } else { ErrorSource::Program };
+            self.errors.add(QuotedError { subject, text: outcome.describe(), count: 1, source });
         }
     }
 

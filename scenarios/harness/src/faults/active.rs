@@ -150,6 +150,11 @@ impl ActiveEffects {
         self.outage_of(node).or(is_stalled.then_some(Kind::Stalls)).or(is_slow.then_some(Kind::SlowNodes))
     }
 
+    /// Returns whether any fault is active. A spare server that stays down is none.
+    pub(crate) fn has_any(&self) -> bool {
+        self.faults.borrow().values().flatten().any(|effect| !matches!(effect, Effect::Down(_)))
+    }
+
     pub(crate) fn has_wrong_clock(&self) -> bool {
         self.faults.borrow().values().flatten().any(|effect| matches!(effect, Effect::Clock(..)))
     }

@@ -163,6 +163,11 @@ impl FaultLog {
         }
     }
 
+    /// Returns the latest actual or planned end of a fault.
+    pub(crate) fn latest_end(&self) -> Option<Duration> {
+        self.entries.iter().map(|fault| fault.during.end).max()
+    }
+
     /// Returns the duration of the longest fault of each kind, in nanoseconds.
     pub(crate) fn longest_faults_ns(&self) -> BTreeMap<String, u64> {
         let mut all = BTreeMap::new();

@@ -18,6 +18,14 @@ pub struct Failure {
     pub former: Option<FailureSignature>,
 }
 
+/// The program's own error that explains a lack of progress.
+#[derive(Clone, Debug)]
+pub(crate) struct StallCause {
+    pub(crate) error: String,
+    /// The operation that keeps failing with it, or `None` if a program keeps exiting with it.
+    pub(crate) operation: Option<String>,
+}
+
 /// What may have changed between two runs whose failures are compared.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Tolerance {
@@ -51,7 +59,29 @@ impl Failure {
     /// Identifies a lack of progress by the role that is stuck, and by the last error that its program printed.
     pub(crate) fn stuck(self, role: &str, error: Option<String>) -> Failure {
         let claim = self.violation.claim.clone();
-        self.refined(FailureSignature::Stall { claim, role: role.to_owned(), error, last_line: None })
+        let role = role.to_owned();
+        self.refined(FailureSignature::Stall {
+            claim,
+            role,
+            error,
+            last_line: None,
+            operation: None,
+            superseded: None,
+        })
+    }
+
+    /// Replaces the error of a `Stall` signature by a more telling one. The earlier id still matches.
+    pub(crate) fn caused_by(mut self, cause: Option<StallCause>) -> Failure {
+        let earlier = Box::new(self.identity.clone());
+        if let FailureSignature::Stall { error, last_line, operation, superseded, .. } = &mut self.identity
+            && let Some(cause) = cause
+        {
+            *error = Some(cause.error);
+            *last_line = None;
+            *operation = cause.operation;
+            *superseded = Some(earlier);
+        }
+        self
     }
 
     /// Adds the last output line of a program that keeps exiting to a `Stall` signature that has no error message.
@@ -78,12 +108,13 @@ impl Failure {
 
     /// Returns the current signature, followed by those that earlier versions gave to this failure.
     fn identities(&self) -> impl Iterator<Item = FailureSignature> {
-        std::iter::once(self.identity.clone()).chain(self.identity.coarser()).chain(self.former.clone())
+        std::iter::successors(Some(self.identity.clone()), FailureSignature::coarser)
+            .chain(self.former.clone())
     }
 
     /// Returns the current id, followed by those that earlier versions gave to this failure.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        self.identities().map(|it| it.id()).chain(self.identity.unmasked_id())
+        self.identities().map(|it| it.id()).chain(self.identities().filter_map(|it| it.unmasked_id()))
     }
 
     /// Returns the ids by which a file of known failures can accept this failure.
@@ -142,6 +173,18 @@ mod tests {
         assert!(
             lost.recurs_as(&undone, Tolerance::OtherBuild) && !undone.recurs_as(&lost, Tolerance::OtherBuild)
         );
+    }
+
+    #[test]
+    fn a_more_telling_error_keeps_the_released_id() {
+        let id_of = |key: &str| format!("{:.10}", crate::support::inputs::hash_text(key.as_bytes()));
+        let stall =
+            Failure::new(Verdict::Liveness, Violation::new("converges", "it ends", "")).stuck("c", None);
+        let cause = StallCause { error: "bad line \"07c37dfeb2 spare".into(), operation: None };
+        let ids = Vec::from_iter(stall.caused_by(Some(cause)).ids());
+        assert_eq!(ids[0], id_of("stall: it ends: c: bad line #"));
+        assert!(ids.contains(&id_of("stall: it ends: c: ")));
+        assert!(ids.contains(&id_of("stall: it ends: c: bad line \"# spare")));
     }
 
     #[test]

@@ -32,6 +32,42 @@ pub fn without_values(message: &str) -> String {
     masked.chars().take(MAX_LENGTH).collect()
 }
 
+/// Like `without_values`, but also masks each quoted record, such as a damaged line of a file. Its closing quote may be
+/// missing, because the record ends with a line break.
+pub(super) fn without_records(message: &str) -> String {
+    let mut masked = String::new();
+    let mut rest = message;
+    while let Some(at) = rest.find(['"', '\'']) {
+        let (before, quotation) = rest.split_at(at);
+        let (quote, inside) = quotation.split_at(1);
+        masked.push_str(before);
+        // An apostrophe opens nothing.
+        if masked.ends_with(char::is_alphanumeric) && !masked.ends_with(" b") {
+            masked.push_str(quote);
+            rest = inside;
+            continue;
+        }
+        let (quoted, after) = inside.split_once(quote).unwrap_or((inside, ""));
+        masked.push_str(if is_record(quoted) {
+            "\"0\""
+        } else {
+            &quotation[..quotation.len() - after.len()]
+        });
+        rest = after;
+    }
+    without_values(&(masked + rest))
+}
+
+/// Returns whether a quoted text begins with an identifier or mostly consists of values, and is no nested error.
+fn is_record(text: &str) -> bool {
+    let has_digit = |field: &str| field.contains(|c: char| c.is_ascii_digit());
+    let fields = Vec::from_iter(text.split(' ').filter(|field| field.contains(char::is_alphanumeric)));
+    let values = fields.iter().filter(|field| has_digit(field)).count();
+    let is_identifier = |field: &&str| field.len() >= 8 && has_digit(field) && word(field) == *field;
+    !text.contains(": ")
+        && (fields.first().is_some_and(is_identifier) || values >= 2 && 2 * values > fields.len())
+}
+
 /// Like `without_values`, but also masks what a test's assertion has compared: constants such as
 /// `nil`, words in angle brackets, and the bare words in `got alice, want bob`.
 pub(super) fn without_operands(message: &str) -> String {
@@ -121,6 +157,20 @@ mod tests {
             ("the order got lost", "the order got lost"),
         ] {
             assert_eq!(without_operands(message), masked);
+        }
+    }
+
+    #[test]
+    fn a_quoted_record_is_masked_and_a_quoted_error_stays() {
+        for record in
+            ["\"07c37dfeb2 myself,master -", "'n1 10.0.0.3:70 spare'", "\"07c37dfeb2\"", "\"07c37dfeb2"]
+        {
+            assert_eq!(without_records(&format!("can't read {record}")), "can't read #");
+        }
+        for message in
+            ["Io { why: \"log 7 is gone\" }", "\"10.0.0.3:70 10.0.0.4:70: reset\"", "it's '3 of 5 lost'"]
+        {
+            assert_eq!(without_records(message), without_values(message));
         }
     }
 

@@ -35,7 +35,7 @@ pub use self::story_kind::{COMMAND_SUFFIX, StoryKind, names_story_file};
 pub use crate::faults::actions::ActionCounts;
 pub(crate) use crate::support::is_default;
 pub(crate) use crate::support::quotes::excerpt;
-pub use crate::support::quotes::{ErrorCounts, QuotedError};
+pub use crate::support::quotes::{ErrorCounts, ErrorSource, QuotedError};
 pub use clue::Clue;
 pub use examination::RehearsalStep;
 pub(crate) use examination::{
@@ -43,7 +43,7 @@ pub(crate) use examination::{
 };
 pub(crate) use exercised::UsageCounts;
 pub use failure::Failure;
-pub(crate) use failure::Tolerance;
+pub(crate) use failure::{StallCause, Tolerance};
 pub use kind::ViolationKind;
 pub(crate) use lineage::RunOrigin;
 pub use mask::without_values;

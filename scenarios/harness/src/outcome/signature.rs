@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::mask::{without_numbered_names, without_operands, without_values};
+use super::mask::{without_numbered_names, without_operands, without_records, without_values};
 use super::{Verdict, Violation, ViolationKind};
 use crate::support::inputs::hash_text;
 
@@ -76,6 +76,12 @@ pub enum FailureSignature {
         /// Without an error, the [`ErrorOrigin::last_line`] of a program that keeps exiting.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         last_line: Option<String>,
+        /// The operation that keeps failing with `error`. It is ignored when signatures are compared.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        operation: Option<String>,
+        /// The signature with the less telling error by which version 0.2.2 identified the stall.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        superseded: Option<Box<FailureSignature>>,
     },
     /// Any other violation.
     Check { verdict: Verdict, violation: Violation },
@@ -126,12 +132,17 @@ impl FailureSignature {
     ///
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
+        self.key_with(without_records)
+    }
+
+    /// `mask` removes the values from a program's last error.
+    fn key_with(&self, mask: fn(&str) -> String) -> String {
         match self {
             Self::Exit { role, code, origin } => {
-                format!("exit {code}: {role}{}", origin.key(without_values))
+                format!("exit {code}: {role}{}", origin.key(mask))
             }
             Self::Signal { role, signal, origin } => {
-                format!("signal {signal}: {role}{}", origin.key(without_values))
+                format!("signal {signal}: {role}{}", origin.key(mask))
             }
             // Mask the values in a test name that looks like a sentence. It may really be a
             // script's error message, such as `FAIL: order 17 is lost`.
@@ -153,9 +164,9 @@ impl FailureSignature {
             Self::History { symptom } => {
                 format!("linearizable: the history is linearizable: {}", symptom.name())
             }
-            Self::Stall { claim, role, error, last_line } => {
+            Self::Stall { claim, role, error, last_line, .. } => {
                 let error = error.as_deref().or(last_line.as_deref());
-                format!("stall: {claim}: {role}: {}", without_values(error.unwrap_or_default()))
+                format!("stall: {claim}: {role}: {}", mask(error.unwrap_or_default()))
             }
             Self::Check { verdict, violation } => match (verdict, violation.kind()) {
                 // Add a suffix so that a history check that ran out of budget never has the same
@@ -188,6 +199,7 @@ impl FailureSignature {
             Self::Exit { origin, .. } | Self::Signal { origin, .. } if origin.superseded.is_some() => {
                 *origin = *origin.superseded.take()?
             }
+            Self::Stall { superseded: Some(earlier), .. } => return Some(*earlier.clone()),
             Self::Exit { origin: ErrorOrigin { last_line, .. }, .. } | Self::Stall { last_line, .. } => {
                 _ = last_line.take()?
             }
@@ -199,24 +211,29 @@ impl FailureSignature {
     /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
     /// same when a Rust panic moves to another line of its file.
     pub fn id(&self) -> String {
-        self.id_with(comparable)
+        self.id_with(comparable, without_records)
     }
 
-    /// Returns the id that earlier versions gave to a panic, if it differs. They did not mask names such as `node3`.
+    /// Returns the id that earlier versions gave to this signature, if it differs. They masked neither quoted records,
+    /// nor names such as `node3` in a panic.
     pub(super) fn unmasked_id(&self) -> Option<String> {
-        Some(self.id_with(Violation::clone)).filter(|id| *id != self.id())
+        Some(self.id_with(Violation::clone, without_values)).filter(|id| *id != self.id())
     }
 
-    fn id_with(&self, mask: fn(&Violation) -> Violation) -> String {
+    fn id_with(&self, mask_panic: fn(&Violation) -> Violation, mask: fn(&str) -> String) -> String {
         let portable = match self {
             Self::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
                 let path = place.rsplitn(3, ':').last().unwrap_or_default();
                 // Strip an absolute path up to `/src/`, since dependencies are in different folders
                 // on different hosts.
                 let file = if path.starts_with('/') { path.rsplit_once("/src/") } else { None };
-                format!("{} at {}", mask(violation).portable_signature(), file.map_or(path, |(_, file)| file))
+                format!(
+                    "{} at {}",
+                    mask_panic(violation).portable_signature(),
+                    file.map_or(path, |(_, file)| file)
+                )
             }
-            _ => self.key(),
+            _ => self.key_with(mask),
         };
         format!("{:.ID_LENGTH$}", hash_text(portable.as_bytes()))
     }
@@ -253,7 +270,7 @@ pub struct ErrorOrigin {
     /// The source code of a failed assertion. It is compared exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
-    /// The exception of a request that the program had survived. Version 0.2.2 identified the exit by it.
+    /// What version 0.2.2 identified the exit by: an exception that the program had survived, or a native frame.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub superseded: Option<Box<ErrorOrigin>>,
 }

@@ -8,7 +8,7 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::activity::{Activity, Phase};
 use stormglass_sim::fs::FileSystem;
 
-use super::{ErrorCounts, QuotedError};
+use super::{ErrorCounts, ErrorSource, QuotedError};
 use crate::faults::actions::ActionCounts;
 use crate::support::is_default;
 
@@ -35,7 +35,7 @@ pub struct Tested {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub actions: BTreeMap<String, ActionCounts>,
     /// The errors of each operation, action and query of a replica's `state`, and how often each occurred.
-    #[serde(skip_serializing_if = "ErrorCounts::is_empty")]
+    #[serde(flatten)]
     pub(crate) errors: ErrorCounts,
     /// The number of runs that met each feature of Linux that is not simulated.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -176,11 +176,23 @@ impl Tested {
             visit("action unknown", action, counts.unknown);
             visit("action struck", action, counts.struck);
         }
-        self.errors.all().for_each(|it| visit("errors", &format!("{}\n{}", it.subject, it.text), it.count));
+        for QuotedError { subject, text, count, source } in self.errors.all() {
+            let group = match source {
+                ErrorSource::Program => "errors",
+                ErrorSource::ProgramWithoutFaults => "errors without faults",
+                ErrorSource::Simulator => "simulator errors",
+            };
+            visit(group, &format!("{subject}\n{text}"), count);
+        }
         visit("restarts", "", self.restarts);
         visit("stall", "", self.longest_stall_ns);
         visit("unread", "", self.unread_writes);
         self.shared_starts.iter().for_each(|seed| visit("starts", seed, 1));
+    }
+
+    fn add_error(&mut self, name: &str, count: u64, source: ErrorSource) {
+        let (subject, text) = name.rsplit_once('\n').unwrap_or_default();
+        self.errors.add(QuotedError { subject, text, count, source });
     }
 
     fn add_start(&mut self, seed: &str) {
@@ -215,10 +227,9 @@ impl Tested {
                 self.longest_stall_ns = self.longest_stall_ns.max(count);
                 return;
             }
-            "errors" => {
-                let (subject, text) = name.rsplit_once('\n').unwrap_or_default();
-                return self.errors.add(QuotedError { subject, text, count });
-            }
+            "errors" => return self.add_error(name, count, ErrorSource::Program),
+            "errors without faults" => return self.add_error(name, count, ErrorSource::ProgramWithoutFaults),
+            "simulator errors" => return self.add_error(name, count, ErrorSource::Simulator),
             "starts" => return self.add_start(name),
             "before" => self.before_storm.field(name),
             "during" => self.during_storm.field(name),

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::outcome::Operations;
+use crate::outcome::{ErrorSource, Operations};
 
 /// The number of failed attempts from which something counts as down. Fewer may all fail by chance.
 pub(super) const MIN_TRIES: u64 = 3;
@@ -59,6 +59,8 @@ pub struct Attempt {
     pub ending: OpEnding,
     /// Why it has no answer, if the front end knows.
     pub error: Option<String>,
+    /// Whether `error` is the program's or the simulator's.
+    pub error_source: ErrorSource,
 }
 
 /// The successes and failures of one server, client or key.

@@ -35,6 +35,7 @@ impl ProbedRun {
                 during,
                 ending,
                 error: None,
+                error_source: crate::outcome::ErrorSource::Program,
             },
         );
     }
@@ -167,6 +168,7 @@ fn declined_writes_do_not_turn_one_failure_into_an_outage() {
                 during: run.now..run.now,
                 ending,
                 error: None,
+                error_source: crate::outcome::ErrorSource::Program,
             };
             run.availability.add_operation("c1", &attempt);
         }

@@ -34,6 +34,9 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         FailureSignature::NotInitialized => "a node did not answer `init`".to_owned(),
         FailureSignature::Anomaly { class } => format!("the history has the anomaly {class}"),
         FailureSignature::History { symptom } => format!("{}: {}", of_claim(), symptom.sentence()),
+        FailureSignature::Stall { operation: Some(_), .. } => {
+            format!("{}: {}", of_claim(), failing_operation(failure).unwrap_or_default())
+        }
         FailureSignature::Stall { role, error, last_line, .. } => {
             let mut text = of_claim();
             text.extend(
@@ -45,6 +48,12 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         FailureSignature::Check { .. } => of_claim(),
     };
     printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")
+}
+
+/// Names the operation and the error that have caused a stall, if there are any.
+pub(super) fn failing_operation(failure: &Failure) -> Option<String> {
+    let FailureSignature::Stall { operation, error, .. } = &failure.identity else { return None };
+    Some(format!("{} keeps failing: {}", operation.as_ref()?, error.as_ref()?))
 }
 
 /// Returns the titles of all failures of a run.

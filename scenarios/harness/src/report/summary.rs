@@ -10,14 +10,11 @@ use super::status::OverallStatus;
 use super::tested::brief_error_lines;
 use super::{FailureOverview, Overview, StoryOverview};
 use crate::campaign::{CampaignPlan, FailureRate, StoryTally};
-use crate::outcome::{Verdict, is_default};
+use crate::outcome::is_default;
 use crate::support::{WIDTH, counted, first_that_fit, printable, real_time, wrapped};
 
 /// In a campaign with more stories than this, only `--verbose` lists what each story has checked.
 const MAX_DETAILED: usize = 5;
-
-/// The maximum number of lines about a passing story, not counting warnings and the campaign's first and last line.
-const PASS_LINES: usize = 3;
 
 /// What a summary shows beyond verdicts, failures and warnings.
 #[derive(Clone, Copy, Default)]
@@ -50,7 +47,6 @@ impl Overview<'_> {
     /// Returns the stories with their failures, and all warnings.
     pub(crate) fn summary(&self, detail: SummaryDetail) -> String {
         let names_checks = self.stories.len() <= MAX_DETAILED;
-        let never_tested = self.never_tested(detail);
         // In a long list, stories that did not run and have nothing to report are only counted.
         let is_blank = |it: &&StoryOverview<'_>| {
             !names_checks
@@ -59,10 +55,8 @@ impl Overview<'_> {
                 && it.gone.is_empty()
                 && it.warnings.is_empty()
         };
-        let further_lines =
-            usize::from(!never_tested.is_empty()) + usize::from(self.result.coverage.is_some());
         let shown = self.stories.iter().filter(|it| !is_blank(it));
-        let mut text = String::from_iter(shown.map(|it| it.summary(detail, names_checks, further_lines)));
+        let mut text = String::from_iter(shown.map(|it| it.summary(detail, names_checks)));
         if let count @ 1.. = self.stories.iter().filter(is_blank).count() {
             text += &format!("not run: {count} of {} (-v lists them)\n", self.stories.len());
         }
@@ -73,7 +67,7 @@ impl Overview<'_> {
             text += &self.known_lines();
         }
         text.extend(self.result.coverage.iter().map(|it| line(&format!("coverage: {}", it.summary()), 0)));
-        text += &never_tested;
+        text += &self.never_tested(detail);
         text.extend(self.warnings.iter().chain(&self.obstacles()).map(|it| warning(it, 0)));
         text
     }
@@ -149,18 +143,15 @@ impl Overview<'_> {
 }
 
 impl StoryOverview<'_> {
-    /// Returns the story's verdict, failures and warnings. `further_lines` counts the `coverage:` and `never tested:`
-    /// lines that follow. A passing story gets that many fewer lines, so that its campaign prints at most five.
-    fn summary(&self, detail: SummaryDetail, names_checks: bool, further_lines: usize) -> String {
+    /// Returns the story's verdict, failures and warnings.
+    fn summary(&self, detail: SummaryDetail, names_checks: bool) -> String {
         let mut text = verdict_line(self.name, self.status(), &self.activity());
         if detail.is_verbose {
             text.extend(self.claim.map(|claim| line(&format!("claim: {claim}"), 2)));
             text.extend(self.details().iter().map(|it| line(it, 2)));
-        } else if names_checks && self.tally.verdict() == Verdict::Holds {
-            text = self.pass(PASS_LINES - further_lines);
         } else if names_checks {
             let errors = brief_error_lines(&self.tally.tested);
-            text.extend(self.checked(2).iter().chain(&errors).map(|it| unwrapped_line(it)));
+            text.extend(self.checked().iter().chain(&errors).map(|it| unwrapped_line(it)));
         }
         for failure in &self.failures {
             // A failure without runs comes only from the corpus.
@@ -173,23 +164,6 @@ impl StoryOverview<'_> {
         }
         text.extend(self.gone.iter().map(|it| it.summary("no longer seen:", detail)));
         text.extend(self.warnings.iter().map(|it| warning(it, 2)));
-        text
-    }
-
-    /// Describes a pass in at most `max_lines`. To save lines, the checks and then the errors join the verdict.
-    fn pass(&self, max_lines: usize) -> String {
-        // Any of the errors may be the one that matters, so their line may be long.
-        let errors = Some(brief_error_lines(&self.tally.tested).join("; ")).filter(|it| !it.is_empty());
-        let mut lines = Vec::from_iter(self.checked(2).into_iter().chain(errors.clone()));
-        let mut text = verdict_line(self.name, self.status(), &self.activity());
-        if let excess @ 1.. = (1 + lines.len()).saturating_sub(max_lines) {
-            let runs = counted(self.tally.runs, "run");
-            let indent = format!("{}: {}. {runs}; ", self.name, self.status()).chars().count();
-            lines = Vec::from_iter(self.checked(indent).into_iter().chain(errors));
-            let joined = printable(&Vec::from_iter(lines.drain(..excess)).join("; "));
-            text = format!("{}; {joined}\n", verdict_line(self.name, self.status(), &runs).trim_end());
-        }
-        text.extend(lines.iter().map(|it| unwrapped_line(it)));
         text
     }
 
@@ -207,13 +181,13 @@ impl StoryOverview<'_> {
     }
 
     /// Names as many of the checks that ran as fit on a line, or else quotes the story's claim.
-    fn checked(&self, indent: usize) -> Option<String> {
+    fn checked(&self) -> Option<String> {
         let checks = Vec::from_iter(self.tally.tested.checks.keys().cloned());
         if checks.is_empty() {
             let claim = self.claim.filter(|_| self.tally.fully_checked_runs() > 0)?;
             return Some(format!("checked: \"{claim}\""));
         }
-        Some(first_that_fit("checked: ", &checks, WIDTH.saturating_sub(indent)))
+        Some(first_that_fit("checked: ", &checks, WIDTH - 2))
     }
 }
 

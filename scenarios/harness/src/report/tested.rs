@@ -8,14 +8,17 @@ use stormglass_checker::Sort;
 use stormglass_sim::activity::Cost;
 
 use crate::campaign::StoryTally;
-use crate::outcome::{ActionCounts, Operations, PhaseCosts, QuotedError, Tested};
+use crate::outcome::{ActionCounts, Operations, PhaseCosts, Tested};
+use crate::support::quotes::RankedError;
+use crate::support::value_text::without_middle;
 use crate::support::{counted, printable, span, wrapped};
 
 /// The maximum number of checks, of exits and of notes that are printed.
 const MAX_LINES: usize = 30;
 
-/// The maximum number of errors that are quoted without `--verbose`.
-const MAX_BRIEF_ERRORS: usize = 3;
+/// The maximum number of the programs' errors that are quoted without `--verbose`, and the characters of their lines.
+const MAX_BRIEF_ERRORS: usize = 5;
+const MAX_ERROR_LINE: usize = 160;
 
 /// The maximum number of servers whose requests are printed.
 const MAX_SERVERS: usize = 7;
@@ -81,7 +84,7 @@ pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
     lines.extend(servers_line(tested));
     lines.extend(tested.actions.iter().take(MAX_LINES).map(|(name, counts)| action_line(name, *counts)));
     lines.extend(listed(&tested.checks, &times).map(|check| format!("checked: {check}")));
-    lines.extend(error_lines(tested).into_iter().take(MAX_LINES));
+    lines.extend(tested.errors.ranked().iter().take(MAX_LINES).map(error_line));
     let mut exits = tested.exits.clone();
     // Exits that no fault explains are printed as warnings instead.
     exits.retain(|exit, _| !tested.unexplained_exits.contains_key(exit));
@@ -92,34 +95,26 @@ pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
     lines
 }
 
-/// Quotes the commonest error of each subject (an operation, action or command). Similar errors share a line.
-fn error_lines(tested: &Tested) -> Vec<String> {
-    let mut groups: Vec<Vec<QuotedError<'_>>> = Vec::new();
-    for quote in tested.errors.commonest() {
-        match groups.iter_mut().find(|group| group[0].is_like(quote)) {
-            Some(group) => group.push(quote),
-            None => groups.push(vec![quote]),
-        }
+/// Describes an error. Only a program's own words are in quotes.
+fn error_line(error: &RankedError<'_>) -> String {
+    let RankedError { text, count, without_faults, .. } = error;
+    let subjects = error.subjects.join(", ");
+    match without_faults {
+        _ if error.is_of_simulator => format!("no result of {subjects}: {count} × {text}"),
+        0 => format!("errors of {subjects}: {count} × \"{text}\""),
+        _ => format!("errors of {subjects}: {count} × \"{text}\" ({without_faults} without faults)"),
     }
-    // An error that several subjects share is probably caused by faults, so the more specific errors come first.
-    groups.order_by_key(Vec::len);
-    let line = |group: &Vec<QuotedError<'_>>| {
-        let subjects = Vec::from_iter(group.iter().map(|it| it.subject)).join(", ");
-        format!(
-            "errors of {subjects}: {} × \"{}\"",
-            group.iter().map(|it| it.count).sum::<u64>(),
-            group[0].text
-        )
-    };
-    groups.iter().map(line).collect()
 }
 
-/// Returns the first few of `error_lines`, and says how many were omitted.
+/// Returns a line for each of the programs' most telling errors, and one for the simulator's commonest.
 pub(super) fn brief_error_lines(tested: &Tested) -> Vec<String> {
-    let mut lines = error_lines(tested);
-    if lines.len() > MAX_BRIEF_ERRORS + 1 {
-        let omitted = lines.split_off(MAX_BRIEF_ERRORS).len();
-        lines.push(format!("--verbose shows {omitted} more errors"));
+    let all = tested.errors.ranked();
+    let of_programs = all.iter().filter(|error| !error.is_of_simulator);
+    let shown =
+        of_programs.clone().take(MAX_BRIEF_ERRORS).chain(all.iter().find(|error| error.is_of_simulator));
+    let mut lines = Vec::from_iter(shown.map(|error| without_middle(&error_line(error), MAX_ERROR_LINE)));
+    if let omitted @ 1.. = of_programs.count().saturating_sub(MAX_BRIEF_ERRORS) {
+        lines.push(format!("--verbose shows {}", counted(omitted as u64, "more error")));
     }
     lines
 }

@@ -2,7 +2,7 @@
 
 use owo_colors::{OwoColorize, Style};
 
-use super::headlines::event;
+use super::headlines::{event, failing_operation};
 use super::{command, title, witness};
 use crate::outcome::result::run_name;
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Verdict, ViolationKind as Kind};
@@ -87,7 +87,14 @@ fn evidence(outcome: &RunResult) -> Vec<String> {
     let clues = outcome.clues.iter().filter(|clue| clue.is_relevant);
     let clues =
         clues.flat_map(|clue| [format!("clue:    {}", clue.what), format!("         {}", clue.since)]);
-    lines.chain(clues).chain(others).chain(super::file_system_line(outcome)).collect()
+    let cause = outcome.failures.first().and_then(failing_operation);
+    cause
+        .into_iter()
+        .chain(lines)
+        .chain(clues)
+        .chain(others)
+        .chain(super::file_system_line(outcome))
+        .collect()
 }
 
 /// Returns the title of each failure that the first violation does not describe.

@@ -1,8 +1,10 @@
-//! Counts the errors with which a system has answered, so that a result can quote the commonest.
+//! Counts the errors of operations and actions, so that a result can quote the most telling ones.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::Sort;
 
 /// The most characters of an error that are kept.
 const MAX_LENGTH: usize = 200;
@@ -13,8 +15,30 @@ const MAX_ERRORS: usize = 50;
 /// For each operation, action or other subject, how often it had each error. One error stands for all that differ from
 /// it only in numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct ErrorCounts(BTreeMap<String, BTreeMap<String, u64>>);
+#[serde(default)]
+pub struct ErrorCounts {
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    errors: CountsBySubject,
+    /// The part of `errors` that the simulator has worded.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    simulator_errors: CountsBySubject,
+    /// The part of `errors` that programs gave while no fault was active.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    errors_without_faults: CountsBySubject,
+}
+
+type CountsBySubject = BTreeMap<String, BTreeMap<String, u64>>;
+
+/// Where an error comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorSource {
+    /// The program has given it, perhaps because of a fault.
+    Program,
+    /// The program has given it while no fault was active.
+    ProgramWithoutFaults,
+    /// The program has given no message, so the simulator says what it saw, such as a timeout.
+    Simulator,
+}
 
 /// One error of a subject.
 #[derive(Clone, Copy)]
@@ -25,13 +49,23 @@ pub struct QuotedError<'a> {
     pub text: &'a str,
     /// The number of times that the error occurred.
     pub count: u64,
+    /// Where these occurrences come from.
+    pub source: ErrorSource,
 }
 
-impl QuotedError<'_> {
-    /// Returns whether the texts differ only in numbers.
-    pub(crate) fn is_like(self, other: QuotedError<'_>) -> bool {
-        words(self.text).eq(words(other.text))
-    }
+/// One error, with all subjects that had it.
+pub(crate) struct RankedError<'a> {
+    pub(crate) subjects: Vec<&'a str>,
+    pub(crate) text: &'a str,
+    pub(crate) count: u64,
+    /// The part of `count` that occurred while no fault was active.
+    pub(crate) without_faults: u64,
+    pub(crate) is_of_simulator: bool,
+}
+
+/// Returns whether two texts differ only in numbers.
+fn are_alike(one: &str, other: &str) -> bool {
+    words(one).eq(words(other))
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
@@ -46,42 +80,85 @@ pub(crate) fn excerpt(text: &str) -> String {
     line
 }
 
+fn add_to(counts: &mut CountsBySubject, QuotedError { subject, text, mut count, .. }: QuotedError<'_>) {
+    let errors = counts.entry(subject.to_owned()).or_default();
+    if let Some(known) = errors.get_mut(text) {
+        return *known += count;
+    }
+    let mut text = excerpt(text);
+    // Among similar errors, keep the text that sorts first, so that the order in which runs end does not matter.
+    if let Some(alike) = errors.keys().find(|other| are_alike(other, &text)).cloned() {
+        count += errors.remove(&alike).unwrap_or(0);
+        text = text.min(alike);
+    } else if errors.len() == MAX_ERRORS {
+        let rarest = errors.iter().min_by_key(|(_, count)| **count).map(|(text, _)| text.clone());
+        errors.remove(&rarest.unwrap_or_default());
+    }
+    errors.insert(text, count);
+}
+
+fn quotes(counts: &CountsBySubject, source: ErrorSource) -> impl Iterator<Item = QuotedError<'_>> {
+    counts.iter().flat_map(move |(subject, errors)| {
+        errors.iter().map(move |(text, count)| QuotedError { subject, text, count: *count, source })
+    })
+}
+
 impl ErrorCounts {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     /// Counts an error.
-    pub fn add(&mut self, QuotedError { subject, text, mut count }: QuotedError<'_>) {
-        let errors = self.0.entry(subject.to_owned()).or_default();
-        if let Some(known) = errors.get_mut(text) {
-            return *known += count;
+    pub fn add(&mut self, error: QuotedError<'_>) {
+        add_to(&mut self.errors, error);
+        match error.source {
+            ErrorSource::Program => {}
+            ErrorSource::ProgramWithoutFaults => add_to(&mut self.errors_without_faults, error),
+            ErrorSource::Simulator => add_to(&mut self.simulator_errors, error),
         }
-        let mut text = excerpt(text);
-        // Among similar errors, keep the text that sorts first, so that the order in which runs end does not matter.
-        if let Some(alike) = errors.keys().find(|other| words(other).eq(words(&text))).cloned() {
-            count += errors.remove(&alike).unwrap_or(0);
-            text = text.min(alike);
-        } else if errors.len() == MAX_ERRORS {
-            let rarest = errors.iter().min_by_key(|(_, count)| **count).map(|(text, _)| text.clone());
-            errors.remove(&rarest.unwrap_or_default());
-        }
-        errors.insert(text, count);
     }
 
+    /// Returns each error once for each of its sources.
     pub(crate) fn all(&self) -> impl Iterator<Item = QuotedError<'_>> {
-        self.0.iter().flat_map(|(subject, errors)| {
-            errors.iter().map(|(text, count)| QuotedError { subject, text, count: *count })
-        })
+        let parts = || {
+            quotes(&self.errors_without_faults, ErrorSource::ProgramWithoutFaults)
+                .chain(quotes(&self.simulator_errors, ErrorSource::Simulator))
+        };
+        let rest = quotes(&self.errors, ErrorSource::Program).map(move |error| {
+            let alike = parts().filter(|it| it.subject == error.subject && are_alike(it.text, error.text));
+            QuotedError { count: error.count.saturating_sub(alike.map(|it| it.count).sum()), ..error }
+        });
+        rest.filter(|error| error.count > 0).chain(parts())
     }
 
-    pub(crate) fn commonest_of(&self, subject: &str) -> Option<QuotedError<'_>> {
-        self.all().filter(|it| it.subject == subject).max_by_key(|it| it.count)
-    }
-
-    /// Returns the commonest error of each subject.
-    pub(crate) fn commonest(&self) -> impl Iterator<Item = QuotedError<'_>> {
-        self.0.keys().filter_map(|subject| self.commonest_of(subject))
+    /// Returns the errors, the most telling first. That is the program's error which depends least on faults, and
+    /// then the rarest, since the noise of faults is common. The simulator's errors come last, the commonest first.
+    pub(crate) fn ranked(&self) -> Vec<RankedError<'_>> {
+        let mut ranked: Vec<RankedError<'_>> = Vec::new();
+        for QuotedError { subject, text, count, source } in self.all() {
+            let is_of_simulator = source == ErrorSource::Simulator;
+            let known = ranked
+                .iter()
+                .position(|it| it.is_of_simulator == is_of_simulator && are_alike(it.text, text));
+            let index = known.unwrap_or_else(|| {
+                ranked.push(RankedError {
+                    subjects: Vec::new(),
+                    text,
+                    count: 0,
+                    without_faults: 0,
+                    is_of_simulator,
+                });
+                ranked.len() - 1
+            });
+            let error = &mut ranked[index];
+            if let Err(at) = error.subjects.binary_search(&subject) {
+                error.subjects.insert(at, subject);
+            }
+            error.count += count;
+            error.without_faults += if source == ErrorSource::ProgramWithoutFaults { count } else { 0 };
+        }
+        ranked.order_by_key(|it| {
+            let percent = (100 * it.without_faults).div_ceil(it.count.max(1));
+            let is_ranked_by_count = it.is_of_simulator || percent > 0;
+            (it.is_of_simulator, Reverse(percent), Reverse(is_ranked_by_count.then_some(it.count)), it.count)
+        });
+        ranked
     }
 }
 
@@ -89,14 +166,33 @@ impl ErrorCounts {
 mod tests {
     use super::*;
 
+    fn error(text: &str, count: u64, source: ErrorSource) -> QuotedError<'_> {
+        QuotedError { subject: "get", text, count, source }
+    }
+
     #[test]
     fn errors_that_differ_in_numbers_are_counted_together_in_any_order() {
         let texts = ["no key 7", "timeout", "no key 12", "timeout", "no key\n3"];
         let [mut forward, mut backward] = [ErrorCounts::default(), ErrorCounts::default()];
-        texts.iter().for_each(|text| forward.add(QuotedError { subject: "get", text, count: 1 }));
-        texts.iter().rev().for_each(|text| backward.add(QuotedError { subject: "get", text, count: 1 }));
+        texts.iter().for_each(|text| forward.add(error(text, 1, ErrorSource::Program)));
+        texts.iter().rev().for_each(|text| backward.add(error(text, 1, ErrorSource::Program)));
         assert_eq!(forward, backward);
-        let commonest = forward.commonest_of("get").unwrap();
-        assert_eq!((commonest.text, commonest.count), ("no key 12", 3));
+        assert!(forward.all().any(|it| it.text == "no key 12" && it.count == 3));
+    }
+
+    #[test]
+    fn the_error_that_needs_no_fault_comes_first_and_the_simulators_last() {
+        let mut errors = ErrorCounts::default();
+        errors.add(error("no answer", 900, ErrorSource::Simulator));
+        errors.add(error("reset", 500, ErrorSource::Program));
+        errors.add(error("refused", 400, ErrorSource::Program));
+        errors.add(error("refused", 9, ErrorSource::ProgramWithoutFaults));
+        errors.add(error("no space", 7, ErrorSource::Program));
+        errors.add(error("torn", 2, ErrorSource::ProgramWithoutFaults));
+        let texts = Vec::from_iter(errors.ranked().iter().map(|it| it.text));
+        assert_eq!(texts, ["torn", "refused", "no space", "reset", "no answer"]);
+        let mut copy = ErrorCounts::default();
+        errors.all().for_each(|it| copy.add(it));
+        assert_eq!(copy, errors);
     }
 }

@@ -74,6 +74,16 @@ pub(crate) fn payload(text: &str, most: usize) -> String {
     fitting.unwrap_or_else(|| cut(&shown((3, ValueForm::BarePayload)), most))
 }
 
+/// Shortens a text to `most` characters. Its end stays, since a nested error ends with its cause.
+pub(crate) fn without_middle(text: &str, most: usize) -> String {
+    let characters = Vec::from_iter(text.chars());
+    if characters.len() <= most {
+        return text.to_owned();
+    }
+    let end = &characters[characters.len() - most.saturating_sub(1) / 2..];
+    characters[..most / 2].iter().chain(&['…']).chain(end).collect()
+}
+
 /// Replaces each long run of one character by its beginning and its length.
 pub(crate) fn without_runs(text: &str) -> String {
     let (mut shorter, mut rest) = (String::new(), text);
@@ -190,15 +200,7 @@ impl ValueStyle {
     fn part(self, part: &TextPart<'_>, rival: Option<&TextPart<'_>>, level: usize) -> String {
         match part {
             TextPart::Text(text) => words(&without_runs(text)),
-            TextPart::Quoted(text) => {
-                let text: Vec<char> = without_runs(text).chars().collect();
-                match text.len().checked_sub(STRING / 2) {
-                    Some(tail) if text.len() > STRING => {
-                        text[..STRING / 2].iter().chain(&['…']).chain(&text[tail..]).collect()
-                    }
-                    _ => text.iter().collect(),
-                }
-            }
+            TextPart::Quoted(text) => without_middle(&without_runs(text), STRING + 1),
             TextPart::Group(group) => self.group(group, rival.and_then(TextPart::group), level),
         }
     }

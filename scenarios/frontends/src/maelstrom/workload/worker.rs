@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
-use stormglass_harness::internal::cluster::{QuotedError, RehearsalStep};
+use stormglass_harness::internal::cluster::{ErrorSource, QuotedError, RehearsalStep};
 use stormglass_harness::internal::history::attempt_of;
 use stormglass_harness::internal::recovery::{Attempt, DataAccess, OpEnding};
 use stormglass_sim::time::sleep;
@@ -146,14 +146,21 @@ impl Worker {
             Err(_) => OpEnding::Unknown,
         };
         let error = result.as_ref().err().filter(|_| !ending.is_answer()).map(Failure::text);
-        let attempt =
-            Attempt { name: call_of(op, 0).f, access, during: called_at..world.now(), ending, error };
+        let source =
+            if let Err(Failure::Timeout) = result { ErrorSource::Simulator } else { ErrorSource::Program };
+        let attempt = Attempt {
+            name: call_of(op, 0).f,
+            access,
+            during: called_at..world.now(),
+            ending,
+            error,
+            error_source: source,
+        };
         let journal = &mut *self.client.network.journal.borrow_mut();
         ending.count_in(journal.requests.entry(self.node.clone()).or_default());
-        attempt
-            .error
-            .iter()
-            .for_each(|text| journal.errors.add(QuotedError { subject: &attempt.name, text, count: 1 }));
+        attempt.error.iter().for_each(|text| {
+            journal.errors.add(QuotedError { subject: &attempt.name, text, count: 1, source })
+        });
         let mut availability = journal.availability.borrow_mut();
         availability.add_operation(&self.node, &attempt);
         availability.add_request(&self.node, &attempt, !matches!(result, Err(Failure::Timeout)));

@@ -17,7 +17,7 @@ pub(super) fn starts_goroutine(line: &str) -> bool {
 }
 
 /// The stack of one goroutine. Each frame is a line with a function and a line with its file.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Stack {
     /// The function whose file comes next, with its import path.
     pending: Option<String>,
@@ -69,6 +69,7 @@ impl Stack {
 }
 
 /// A fatal message and the goroutines that are printed after it.
+#[derive(Clone)]
 pub(super) struct Panic {
     message: String,
     /// The first stack that has a function of interest, and those of running tests.
@@ -122,7 +123,7 @@ impl Panic {
 }
 
 /// The data races of a program. The detector lets it continue, and fails it at the end.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::output) struct Races {
     pub(in crate::output) found: Vec<ErrorOrigin>,
     /// Whether the detector has printed its count, as it does if the program succeeds otherwise.

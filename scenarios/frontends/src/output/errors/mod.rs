@@ -11,6 +11,7 @@ use stormglass_harness::internal::ErrorOrigin;
 use stormglass_sim::process::Stream;
 
 use self::lines::Line;
+use super::native_stacks::is_part_of_stack;
 use super::released::fatal_message;
 use super::text::{contains_any, indentation, starts_with_any};
 pub(super) use go::Races;
@@ -25,7 +26,7 @@ const SURVIVED_AFTER: usize = 20;
 const MAX_ORIGINS: usize = 100;
 
 /// Tracks the latest error in a stretch of output.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Errors {
     report: Option<Report>,
     races: go::Races,
@@ -37,9 +38,12 @@ pub(super) struct Errors {
     last_complaint: Option<Line>,
     /// The last line that was not blank, without its indentation.
     previous: String,
+    /// Whether native stack traces are ignored. Version 0.2.2 took their lines for messages.
+    skips_stacks: bool,
 }
 
 /// A panic, an exception or a fatal message, which may span many lines.
+#[derive(Clone)]
 struct Report {
     format: Format,
     stream: Stream,
@@ -52,6 +56,7 @@ struct Report {
     causes: rust::Causes,
 }
 
+#[derive(Clone)]
 enum Format {
     Python(Traceback),
     Rust(rust::Panics),
@@ -61,6 +66,10 @@ enum Format {
 }
 
 impl Errors {
+    pub(super) fn without_stacks(self) -> Errors {
+        Errors { skips_stacks: true, ..self }
+    }
+
     pub(super) fn read(&mut self, stream: Stream, line: &str) {
         let line = line.trim_end();
         let text = line.trim_start();
@@ -78,6 +87,8 @@ impl Errors {
             self.later.clear();
             self.last = None;
             self.last_complaint = None;
+        } else if self.skips_stacks && is_part_of_stack(line) {
+            return;
         } else if indentation(line) == 0 && !text.starts_with("note: ") {
             let line = Line { stream, text: text.to_owned() };
             if self.report.is_some() && self.later.len() <= SURVIVED_AFTER {

@@ -22,6 +22,7 @@ const CONSEQUENCES: [&str; 9] =
 const LIBRARIES: [&str; 5] = ["/rustc/", "/rustlib/", "/rust/deps/", "/registry/src/", "/git/checkouts/"];
 
 /// Consecutive panics. The first one often causes the others, for example by poisoning a lock.
+#[derive(Clone)]
 pub(super) struct Panics {
     /// The first panic and, if it is another one, that of the main thread or else the latest.
     all: Vec<Panic>,
@@ -30,7 +31,7 @@ pub(super) struct Panics {
     expects_message: bool,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Panic {
     is_main: bool,
     location: String,
@@ -128,13 +129,13 @@ fn after_number(text: &str) -> Option<&str> {
 }
 
 /// The entries below `Caused by:`, with the root cause last.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Causes {
     messages: Vec<String>,
     section: Option<Section>,
 }
 
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 enum Section {
     Causes,
     Backtrace,

@@ -12,6 +12,7 @@ const JAVA_LIBRARIES: &str = "java. javax. jakarta. jdk. sun. com.sun. kotlin. k
     okhttp3. redis.clients.";
 
 /// An exception and the tree of its causes.
+#[derive(Clone)]
 pub(in crate::output) struct StackTrace {
     /// The exceptions in the order of their appearance. There is at least one.
     exceptions: Vec<Exception>,
@@ -30,7 +31,7 @@ enum State {
     Ended,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Exception {
     message: String,
     indentation: usize,

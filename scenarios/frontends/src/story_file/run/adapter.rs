@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_check::printed::{Line, Role, error_text};
-use stormglass_harness::internal::cluster::{self, Driver, OpEnding, Pace, ProbeLog, Purpose, RehearsalStep};
+use stormglass_harness::internal::cluster::{
+    self, Driver, ErrorSource, OpEnding, Pace, ProbeLog, Purpose, RehearsalStep,
+};
 use stormglass_harness::internal::recovery::{
     Attempt, DataAccess, OpCategory, OperationKind, Probe, ProbeOp,
 };
@@ -288,8 +290,9 @@ impl Adapter {
             None => self.ask(operation, limit).await,
         };
         let Some(line) = line else {
+            let error_source = self.source_of_silence();
             return Some(Performed {
-                attempt: Attempt { error: Some(self.why_silent()), ..log.abandon(&open) },
+                attempt: Attempt { error: Some(self.why_silent()), error_source, ..log.abandon(&open) },
                 line: None,
             });
         };
@@ -315,6 +318,7 @@ impl Adapter {
         let (world, called_at) = (self.run.world, self.run.world.now());
         world.note_on(self.host, &format!("operation {name}"));
         let line = self.ask(&json!({"op": name}), limit).await;
+        let error_source = if line.is_some() { ErrorSource::Program } else { self.source_of_silence() };
         let error = match &line {
             Some(line) => Line::parse(&self.member.host.name, line, Role::Answer)
                 .map_or_else(Some, |it| error_of(&it, line)),
@@ -328,6 +332,7 @@ impl Adapter {
             during: called_at..world.now(),
             ending,
             error,
+            error_source,
         };
         Some(Performed { attempt, line })
     }
@@ -335,6 +340,10 @@ impl Adapter {
     async fn ask(&mut self, operation: &Value, limit: Duration) -> Option<Vec<u8>> {
         self.send(&format!("{operation}\n"));
         self.receive(limit).await
+    }
+
+    fn source_of_silence(&self) -> ErrorSource {
+        if self.silence.borrow().is_some() { ErrorSource::Program } else { ErrorSource::Simulator }
     }
 
     fn why_silent(&self) -> String {

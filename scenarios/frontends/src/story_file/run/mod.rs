@@ -17,6 +17,7 @@ mod forming;
 mod front_end;
 mod hung_client;
 mod last_lines;
+mod missing_programs;
 mod nodes;
 mod other_builds;
 mod process_logs;
@@ -44,6 +45,7 @@ use self::composer::Composer;
 use self::diagnosis::Diagnosis;
 use self::front_end::Started;
 use self::last_lines::Output;
+use self::missing_programs::MissingPrograms;
 use self::nodes::Node;
 use super::faults::RECOVERY;
 use super::member::{Command, Member};
@@ -67,6 +69,7 @@ struct Run {
     log: Option<Rc<Log>>,
     phases: Rc<Phases>,
     output: Rc<Output>,
+    missing_programs: MissingPrograms,
     listeners: RefCell<BTreeMap<&'static str, Rc<Listener>>>,
     /// The saved standard output of the clients that `stdin-from` refers to, by client table name.
     outputs: RefCell<BTreeMap<&'static str, Vec<u8>>>,
@@ -106,6 +109,7 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
         Rc::new(Run {
             world: stage.world(),
             diagnosis: Diagnosis::start(&stage, setup),
+            missing_programs: MissingPrograms::warn_at_end(&stage),
             stage,
             setup,
             shows_logs,
@@ -219,6 +223,10 @@ impl Run {
         program = member.memory.or(self.memory).into_iter().fold(program, Program::memory);
         program = output::sanitizers::watch(program, &self.stage, &member.host.name, &member.host.group);
         program = self.output.listen(&member.host.name, program);
+        // A container has only the programs of its image.
+        if member.base.is_none() {
+            program = self.missing_programs.listen(program);
+        }
         let listener = || Listener::new(&self.stage, &member.host.name);
         program =
             self.listeners.borrow_mut().entry(&member.host.name).or_insert_with(listener).listen(program);

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use stormglass_sim::NodeId;
 
 use crate::Stage;
+use crate::outcome::{ErrorSource, StallCause, excerpt};
 use crate::recovery::{Attempt, Availability, DataAccess, OpEnding, PartialOutages};
 
 /// The outcomes of a run's operations and requests.
@@ -55,16 +56,29 @@ impl OpMeter {
     /// Adds an operation that has just ended.
     pub fn add_operation(&self, client: &str, operation: &Attempt) {
         self.with(|availability| availability.add_operation(client, operation));
-        self.quote_error(operation);
+        self.quote_error(client, operation);
         if operation.access != DataAccess::Read && operation.ending == OpEnding::Answered {
             self.stage.context().faults.note_acknowledged_write(operation.during.start);
         }
     }
 
     /// Keeps the error message of an unanswered operation for the run's result.
-    fn quote_error(&self, operation: &Attempt) {
-        if let Some(error) = operation.error.as_ref().filter(|_| !operation.ending.is_answer()) {
-            self.stage.context().evidence.quote_error(&operation.name, error);
+    fn quote_error(&self, client: &str, operation: &Attempt) {
+        let context = self.stage.context();
+        // This is asked for each operation, so that it notices faults in time.
+        let is_undisturbed = context.faults.is_undisturbed_since(operation.during.start);
+        if operation.ending.is_answer() {
+            return context.evidence.set_failing_operation(client, None);
+        }
+        let Some(error) = &operation.error else { return };
+        let source = match operation.error_source {
+            ErrorSource::Program if is_undisturbed => ErrorSource::ProgramWithoutFaults,
+            source => source,
+        };
+        context.evidence.count_error(&operation.name, error, source);
+        if source == ErrorSource::ProgramWithoutFaults {
+            let cause = StallCause { error: excerpt(error), operation: Some(operation.name.clone()) };
+            context.evidence.set_failing_operation(client, Some(cause));
         }
     }
 
@@ -74,7 +88,7 @@ impl OpMeter {
         let has_begun = !self.servers.borrow().is_empty();
         match has_begun && !self.stage.context().faults.has_workload() {
             true => self.add_operation(client, operation),
-            false => self.quote_error(operation),
+            false => self.quote_error(client, operation),
         }
     }
 

@@ -54,7 +54,7 @@ pub use super::invariant::{CompiledInvariant, InvariantError, InvariantMonitor};
 use crate::Stage;
 pub use crate::faults::actions::{Action, ActionEnd, MemberChange, MembershipHooks, PerformAction};
 use crate::outcome::RunPass;
-pub use crate::outcome::{ErrorCounts, Operations, QuotedError, RehearsalStep};
+pub use crate::outcome::{ErrorCounts, ErrorSource, Operations, QuotedError, RehearsalStep};
 pub use crate::recovery::OpEnding;
 use crate::story::context::{FaultControl, RunEvidence};
 use crate::support::span;

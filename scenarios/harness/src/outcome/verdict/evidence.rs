@@ -8,7 +8,7 @@ use stormglass_sim::activity::Activity;
 use super::answers::AnswerSummary;
 use super::rust_story::RustStory;
 use super::{MissingEvidence, Process, exits};
-use crate::outcome::{ActionCounts, ErrorCounts, Operations, QuotedError, Tested};
+use crate::outcome::{ActionCounts, ErrorCounts, Operations, Tested};
 
 /// The recorded facts about a run, from which its verdict is computed.
 #[derive(Debug, Default)]
@@ -69,11 +69,6 @@ impl Evidence {
     /// times.
     pub(crate) fn note(&mut self, text: impl Into<String>) {
         self.notes.insert(text.into());
-    }
-
-    /// Counts an error of an operation, an action or another `subject`.
-    pub(crate) fn quote_error(&mut self, subject: &str, text: &str) {
-        self.errors.add(QuotedError { subject, text, count: 1 });
     }
 
     /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.

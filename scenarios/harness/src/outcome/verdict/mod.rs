@@ -37,6 +37,9 @@ pub(crate) use recovery::{has_failed_node, is_recovering, keeps_failing};
 pub(crate) use rust_story::{NodePanic, NodeRecord, ProgramState};
 pub use sanitizers::{SanitizerReport, SanitizerReports};
 
+/// The maximum number of errors in the witness of missing evidence.
+const MAX_QUOTED: usize = 5;
+
 /// Everything that is known about a run when it is over.
 pub(crate) struct RunRecord {
     pub(crate) extent: RunExtent,
@@ -117,11 +120,10 @@ pub(crate) fn failure_of_gap(gap: &MissingEvidence, evidence: &Evidence) -> Fail
     let text = gap.text();
     let answers = match &evidence.outage_error {
         Some(error) => format!("\n| {}", excerpt(error)),
-        None if gap.is_about_errors() => evidence
-            .errors
-            .commonest()
-            .map(|error| format!("\n| {}: {}", error.subject, error.text))
-            .collect(),
+        None if gap.is_about_errors() => {
+            let errors = evidence.errors.ranked().into_iter().take(MAX_QUOTED);
+            errors.map(|error| format!("\n| {}: {}", error.subjects.join(", "), error.text)).collect()
+        }
         None => String::new(),
     };
     let witness = format!("{}{}\n{}{}", text.what, printable(&answers), text.advice, evidence.last_output);

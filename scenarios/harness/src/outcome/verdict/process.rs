@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::Exit;
 
-use crate::outcome::{ErrorOrigin, Symptoms};
+use crate::outcome::{ErrorOrigin, StallCause, Symptoms};
 
 /// What a story expects of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -206,12 +206,17 @@ impl Process {
         self.starts.last()?.end.as_ref()
     }
 
-    /// Returns the error with which the process last ended by itself.
+    /// Returns the error with which the process last ended by itself, as version 0.2.2 found it.
     pub(crate) fn last_exit_message(&self) -> Option<String> {
         let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
-        // The id of a stall includes only one message. Prefer the superseded one, so that the ids in users' files of
-        // known failures stay valid.
         origin.superseded.as_deref().unwrap_or(origin).message.clone()
+    }
+
+    /// Returns the error that supersedes `last_exit_message`, if there is one.
+    pub(crate) fn last_exit_cause(&self) -> Option<StallCause> {
+        let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
+        let error = origin.message.clone().or_else(|| origin.last_line.clone());
+        Some(StallCause { error: error.filter(|_| origin.superseded.is_some())?, operation: None })
     }
 
     pub(crate) fn last_exit_line(&self) -> Option<String> {

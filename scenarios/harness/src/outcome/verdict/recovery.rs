@@ -140,7 +140,8 @@ fn stalled(process: &Process, claim: String, witness: String) -> ProcessProblem 
     ProcessProblem::Failure(vec![
         failure
             .stuck(&process.identity_role, process.last_exit_message())
-            .after_line(process.last_exit_line()),
+            .after_line(process.last_exit_line())
+            .caused_by(process.last_exit_cause()),
     ])
 }
 

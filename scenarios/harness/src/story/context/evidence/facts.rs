@@ -11,7 +11,9 @@ use super::RunEvidence;
 use crate::outcome::verdict::{
     self, AnswerSummary, Evidence, NodePanic, NodeRecord, Process, SanitizerReport,
 };
-use crate::outcome::{ActionCounts, ErrorCounts, Failure, MissingEvidence, Operations, RunPass};
+use crate::outcome::{
+    ActionCounts, ErrorCounts, ErrorSource, Failure, MissingEvidence, Operations, QuotedError, RunPass,
+};
 use crate::recovery::OpEnding;
 
 impl RunEvidence {
@@ -40,7 +42,11 @@ impl RunEvidence {
 
     /// Counts an error of an operation, an action or another `subject`.
     pub fn quote_error(&self, subject: &str, text: &str) {
-        self.facts().quote_error(subject, text);
+        self.count_error(subject, text, ErrorSource::Program);
+    }
+
+    pub(crate) fn count_error(&self, subject: &str, text: &str, source: ErrorSource) {
+        self.facts().errors.add(QuotedError { subject, text, count: 1, source });
     }
 
     /// Returns whether some node has not recovered yet, but may do so with more time.

@@ -18,7 +18,7 @@ use stormglass_sim::{NodeId, World};
 use super::RunSetup;
 use crate::history::dispute::Dispute;
 use crate::outcome::verdict::Evidence;
-use crate::outcome::{Clue, EventCounts, Examination, Failure, Verdict, Violation};
+use crate::outcome::{Clue, EventCounts, Examination, Failure, StallCause, Verdict, Violation};
 
 /// The step that ends a run may report further violations. They are dropped once the run has this number of failures.
 const MAX_FAILURES: usize = 20;
@@ -47,6 +47,8 @@ struct EvidenceState {
     stall_diagnostics: Vec<LocalBoxFuture<'static, String>>,
     /// For each process of the evidence, a callback that returns the last error of its current execution.
     last_errors: BTreeMap<usize, Box<dyn Fn() -> Option<String>>>,
+    /// For each client, the system's latest error since its last answer, if no fault explains it.
+    failing_operations: BTreeMap<String, StallCause>,
     /// Whether stuck programs are being asked for diagnostics. That may kill one, which must not change the verdict.
     is_diagnosing: bool,
     final_checks: Vec<FinalCheck>,

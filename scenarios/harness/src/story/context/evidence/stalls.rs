@@ -6,11 +6,20 @@ use futures::future::{LocalBoxFuture, join_all};
 
 use super::RunEvidence;
 use crate::outcome::verdict::{ProcessKind, keeps_failing};
-use crate::outcome::{Failure, Verdict, Violation};
+use crate::outcome::{Failure, StallCause, Verdict, Violation};
 
 impl RunEvidence {
     pub(crate) fn read_last_error_with(&self, process: usize, read: Box<dyn Fn() -> Option<String>>) {
         self.state.borrow_mut().last_errors.insert(process, read);
+    }
+
+    /// Sets the error that identifies the failure if this client gets stuck, or forgets it.
+    pub(crate) fn set_failing_operation(&self, client: &str, cause: Option<StallCause>) {
+        let all = &mut self.state.borrow_mut().failing_operations;
+        match cause {
+            Some(cause) => all.insert(client.to_owned(), cause),
+            None => all.remove(client),
+        };
     }
 
     /// Registers a future that collects diagnostics if the run stalls. The future returns lines for
@@ -64,7 +73,17 @@ impl RunEvidence {
                 continue;
             };
             let last_line = if keeps_failing(process) { process.last_exit_line() } else { None };
-            suspects.push(StuckProcess { role: process.identity_role.clone(), error, last_line });
+            let cause = state.failing_operations.get(&process.name).cloned();
+            let cause = cause.or_else(|| process.last_exit_cause().filter(|_| keeps_failing(process)));
+            suspects.push(StuckProcess { role: process.identity_role.clone(), error, last_line, cause });
+        }
+        // The clients of a Rust test are no processes.
+        if processes.is_empty() {
+            suspects.extend(stuck.iter().filter_map(|client| {
+                let cause = Some(state.failing_operations.get(client)?.clone());
+                let role = client.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned();
+                Some(StuckProcess { role, error: None, last_line: None, cause })
+            }));
         }
         suspects
     }
@@ -74,6 +93,13 @@ struct StuckProcess {
     role: String,
     error: Option<String>,
     last_line: Option<String>,
+    cause: Option<StallCause>,
+}
+
+impl StuckProcess {
+    fn has_error(&self) -> bool {
+        self.error.is_some() || self.cause.is_some()
+    }
 }
 
 /// Returns a failure for each stuck process. A process without an error message is left out if a replica has one.
@@ -82,12 +108,15 @@ fn failures(claim: &str, witness: String, suspects: Vec<StuckProcess>) -> Vec<Fa
     if suspects.is_empty() {
         return vec![failure];
     }
-    let has_error =
-        |role: &str| suspects.iter().any(|suspect| suspect.role == role && suspect.error.is_some());
-    let telling = suspects.iter().filter(|suspect| suspect.error.is_some() || !has_error(&suspect.role));
+    let has_error = |role: &str| suspects.iter().any(|suspect| suspect.role == role && suspect.has_error());
+    let telling = suspects.iter().filter(|suspect| suspect.has_error() || !has_error(&suspect.role));
     telling
         .map(|suspect| {
-            failure.clone().stuck(&suspect.role, suspect.error.clone()).after_line(suspect.last_line.clone())
+            failure
+                .clone()
+                .stuck(&suspect.role, suspect.error.clone())
+                .after_line(suspect.last_line.clone())
+                .caused_by(suspect.cause.clone())
         })
         .collect()
 }

@@ -3,6 +3,7 @@
 //! `storm.rs` runs the storms, `time_scale.rs` stretches them, and `forming.rs` strikes before them. The planners
 //! and the injector that it uses are in the top module `faults`.
 
+mod disturbance;
 mod forming;
 mod storm;
 mod time_scale;
@@ -40,6 +41,7 @@ pub struct FaultControl {
     storm_length: Cell<Option<Duration>>,
     storm_ended_at: Cell<Option<Duration>>,
     has_paced_clients: Cell<bool>,
+    disturbance: Cell<disturbance::Disturbance>,
 }
 
 impl FaultControl {
@@ -61,6 +63,7 @@ impl FaultControl {
             storm_length: Cell::default(),
             storm_ended_at: Cell::default(),
             has_paced_clients: Cell::default(),
+            disturbance: Cell::default(),
         }
     }
 
