@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use stormglass_harness::internal::ErrorOrigin;
+use stormglass_harness::internal::Symptoms;
 use stormglass_harness::internal::verdict::{ChildExit, ProcessLog};
-use stormglass_sim::process::{Program, Stream};
+use stormglass_sim::process::{Exit, Program, Stream};
 
 use super::LINE_LENGTH;
 use super::symptoms::SymptomReader;
@@ -36,11 +36,11 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         if child.has_printed_last {
             unused.take().iter().for_each(|line| own.read(line.stream, &line.text));
         }
-        let origin = ErrorOrigin {
-            message: own.finish(child.exit).origin.message,
-            ..reader.borrow().stack(child.exit)
-        };
+        let Symptoms { mut origin, is_defect, .. } = own.finish(child.exit);
+        if let Exit::Signal(_) = child.exit {
+            origin.frames = reader.borrow().stack(child.exit).frames;
+        }
         let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
-        log.child_ended(ChildExit { name, exit: child.exit, origin });
+        log.child_ended(ChildExit { name, exit: child.exit, origin, is_defect });
     })
 }

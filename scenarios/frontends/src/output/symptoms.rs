@@ -12,6 +12,7 @@ use stormglass_harness::internal::{ErrorOrigin, Symptoms};
 use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
 
 use super::errors::Errors;
+use super::errors::uncaught::is_programming_error;
 use super::native_stacks::is_part_of_stack;
 use super::released::ReleasedReader;
 use super::requests::FailedRequest;
@@ -108,7 +109,10 @@ impl SymptomReader {
         }
         let tests = self.released.tests().to_vec();
         let assertions = self.released.assertions();
+        let is_assertion = origin.message.as_ref().is_some_and(|it| it.contains("Assertion"));
         Symptoms {
+            is_defect: self.is_deliberate(exit)
+                && (is_assertion || self.errors.is_panic() || is_programming_error(&origin)),
             origin,
             further_origins: self.reasons(exit).skip(1).collect(),
             former_origin: self.is_deliberate(exit).then(|| self.released.origin(self.stack(exit))),

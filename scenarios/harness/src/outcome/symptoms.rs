@@ -49,6 +49,8 @@ pub struct Symptoms {
     pub further_origins: Vec<ErrorOrigin>,
     /// The origin that version 0.2.1 found. `None` stands for `origin`.
     pub former_origin: Option<ErrorOrigin>,
+    /// Whether the reason is a failed assertion, a panic or a programming error, and so no deliberate exit.
+    pub is_defect: bool,
 }
 
 /// A signature, together with the one under which users' files may list the same failure.

@@ -141,6 +141,12 @@ impl Errors {
         matches!(&self.report, Some(Report { format: Format::Go(panic), .. }) if panic.is_of_test())
     }
 
+    /// Returns whether the latest report is a panic of Go or Rust that the program has not survived.
+    pub(super) fn is_panic(&self) -> bool {
+        let report = self.report.as_ref().filter(|_| self.later.len() <= SURVIVED_AFTER);
+        report.is_some_and(|it| matches!(it.format, Format::Go(_) | Format::Rust(_)) && it.ends_program())
+    }
+
     /// Returns whether the latest report is that of an exception which has ended only its thread.
     pub(super) fn is_of_thread(&self) -> bool {
         self.report.as_ref().is_some_and(|it| it.is_of_thread && !it.ends_program())

@@ -11,6 +11,11 @@ use crate::support::span;
 /// supervisor restarts it, but these signals indicate a bug.
 const CRASH_SIGNALS: [i32; 4] = [4, 7, 8, 11];
 
+const SIGABRT: i32 = 6;
+
+/// The end of the warning about an abort or a defect that a restart has hidden.
+const HIDDEN_BY_RESTART: &str = "; with `edition = 3` this is a failure";
+
 /// SIGHUP, SIGINT, SIGPIPE and SIGTERM, with which programs routinely end their children.
 const ROUTINE_SIGNALS: [i32; 4] = [1, 2, 13, 15];
 
@@ -46,7 +51,9 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
         // after an injected disk error: a failed read of a memory-mapped file raises SIGBUS, and
         // some programs stop on a fatal error by trapping deliberately.
         _ if end.is_supervised => {
-            (is_crash || end.is_programming_error) && start.prior_fault != Some(PriorFault::DiskError)
+            let is_counted = process.counts_every_failure && is_defect_of_node(process, end);
+            (is_crash || end.is_programming_error || is_counted)
+                && start.prior_fault != Some(PriorFault::DiskError)
         }
         // A node may exit with 1 when it is removed from its cluster. Any other error status suggests a panic.
         _ if process.subject == ProcessKind::Node && start.prior_fault == Some(PriorFault::Removal) => {
@@ -57,6 +64,12 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
         Expectation::Companion => is_crash || matches!(end.exit, Exit::Signal(_)),
         _ => true,
     }
+}
+
+/// Returns whether a node's program has aborted, or has ended by a failed assertion or another defect.
+fn is_defect_of_node(process: &Process, end: &ProcessEnd) -> bool {
+    process.is_of_node()
+        && (end.symptoms.is_defect || [Exit::Signal(SIGABRT), Exit::Code(128 + SIGABRT)].contains(&end.exit))
 }
 
 /// Builds the violation that reports this exit as a failure.
@@ -96,13 +109,19 @@ pub(super) fn failures(process: &Process, end: &ProcessEnd, violation: Violation
     Failure::new(Verdict::Safety, violation).split(symptoms.identities(&process.identity_role, end.exit))
 }
 
-/// Returns the signal of a child's crash, if no fault explains it. The children of clients and tests
-/// may crash, since a test may expect just that.
-fn unexplained_crash(process: &Process, record: &ChildRecord) -> Option<i32> {
-    let Exit::Signal(signal) = record.child.exit else { return None };
-    let is_explained = matches!(record.prior_fault, Some(PriorFault::Damage | PriorFault::DiskError));
+/// Returns whether a child's end fails the run. The children of clients and tests may crash, since a test may expect
+/// just that.
+fn is_failure_of_child(process: &Process, record: &ChildRecord) -> bool {
+    let is_crash = matches!(record.child.exit, Exit::Signal(signal) if CRASH_SIGNALS.contains(&signal));
     let is_of_test = matches!(process.subject, ProcessKind::Client | ProcessKind::Command);
-    (CRASH_SIGNALS.contains(&signal) && !is_explained && !is_of_test).then_some(signal)
+    is_crash && !record.is_explained() && !is_of_test
+        || process.counts_every_failure && is_defect_of_child(process, record)
+}
+
+/// Returns whether a descendant of a node's program has aborted or shown a defect, and no fault explains that.
+fn is_defect_of_child(process: &Process, record: &ChildRecord) -> bool {
+    let is_defect = record.child.is_defect || record.child.exit == Exit::Signal(SIGABRT);
+    is_defect && process.is_of_node() && !record.is_explained()
 }
 
 /// Returns the failed children of a process, except those whose status it passed on as its own, as
@@ -120,11 +139,12 @@ fn children(process: &Process) -> impl Iterator<Item = &ChildRecord> {
 /// Returns a failure for each crashed descendant of a node's program, such as a worker under a supervisor.
 pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Failure> {
     children(process).filter_map(|record| {
-        let signal = unexplained_crash(process, record)?;
-        let ChildExit { name, exit, origin } = record.child.clone();
+        is_failure_of_child(process, record).then_some(())?;
+        let ChildExit { name, exit, origin, .. } = record.child.clone();
         let witness = format!(
-            "the process `{name}` of {} ended with {exit}\nit crashed at {}, and the run continued",
+            "the process `{name}` of {} ended with {exit}{}\nit crashed at {}, and the run continued",
             process.title(&process.name),
+            origin.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default(),
             span(record.at)
         );
         let violation = Violation::new("claim", format!("no process of {} crashes", process.role), witness);
@@ -134,11 +154,12 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
             process.identity_role,
             name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.')
         );
-        Some(Failure::new(Verdict::Safety, violation).identified_as(FailureSignature::Signal {
-            role,
-            signal,
-            origin,
-        }))
+        let identity = match exit {
+            Exit::Signal(signal) => FailureSignature::Signal { role, signal, origin },
+            Exit::Code(code) => FailureSignature::Exit { role, code, origin },
+            _ => return None,
+        };
+        Some(Failure::new(Verdict::Safety, violation).identified_as(identity))
     })
 }
 
@@ -151,16 +172,17 @@ pub(super) struct ToleratedExit {
 
 /// Describes each abnormal end of a child that does not fail the run.
 pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = ToleratedExit> {
-    children(process).filter(|record| unexplained_crash(process, record).is_none()).filter_map(|record| {
-        let ChildExit { name, exit, origin } = &record.child;
+    children(process).filter(|record| !is_failure_of_child(process, record)).filter_map(|record| {
+        let ChildExit { name, exit, origin, .. } = &record.child;
+        let advice = if is_defect_of_child(process, record) { HIDDEN_BY_RESTART } else { "" };
         let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
         let title = process.title(&process.role);
         (!is_routine).then(|| ToleratedExit {
             text: format!(
-                "the process `{name}` of {title} ended with {exit}{}",
+                "the process `{name}` of {title} ended with {exit}{}{advice}",
                 quoted(origin.message.as_deref())
             ),
-            is_explained: matches!(record.prior_fault, Some(PriorFault::Damage | PriorFault::DiskError)),
+            is_explained: record.is_explained(),
         })
     })
 }
@@ -202,12 +224,15 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit
             None => "and was run again",
         };
         let message = quoted(end.symptoms.origin.message.as_deref());
+        let is_explained = matches!(
+            start.prior_fault,
+            Some(PriorFault::Damage | PriorFault::DiskError | PriorFault::Removal)
+        );
+        let is_hidden = end.is_supervised && !is_explained && is_defect_of_node(process, end);
+        let advice = if is_hidden { HIDDEN_BY_RESTART } else { "" };
         Some(ToleratedExit {
-            text: format!("{title} ended with {} {reason}{message}", end.exit),
-            is_explained: matches!(
-                start.prior_fault,
-                Some(PriorFault::Damage | PriorFault::DiskError | PriorFault::Removal)
-            ),
+            text: format!("{title} ended with {} {reason}{message}{advice}", end.exit),
+            is_explained,
         })
     })
 }

@@ -107,6 +107,8 @@ pub struct ChildExit {
     pub exit: Exit,
     /// Its error message and stack, as far as they are known.
     pub origin: ErrorOrigin,
+    /// Whether that error is a failed assertion, a panic or a programming error.
+    pub is_defect: bool,
 }
 
 /// A [`ChildExit`], and the circumstances of its end.
@@ -115,6 +117,12 @@ pub(crate) struct ChildRecord {
     pub(crate) child: ChildExit,
     pub(crate) at: Duration,
     pub(crate) prior_fault: Option<PriorFault>,
+}
+
+impl ChildRecord {
+    pub(super) fn is_explained(&self) -> bool {
+        matches!(self.prior_fault, Some(PriorFault::Damage | PriorFault::DiskError))
+    }
 }
 
 /// One execution of a process, from a start or restart until its exit.
@@ -158,6 +166,8 @@ pub struct Process {
     pub(crate) node: Option<NodeId>,
     pub(crate) starts: Vec<Execution>,
     pub(super) is_optional: bool,
+    /// Whether an abort or a defect fails the run although a supervisor or a script restarts the program.
+    pub(crate) counts_every_failure: bool,
 }
 
 impl Process {
@@ -172,6 +182,7 @@ impl Process {
             node: None,
             starts: Vec::new(),
             is_optional: false,
+            counts_every_failure: false,
         }
     }
 
@@ -231,6 +242,12 @@ impl Process {
     pub(crate) fn may_be_server(&self) -> bool {
         self.subject == ProcessKind::Node
             && !matches!(self.expectation, Expectation::Job | Expectation::Workload)
+    }
+
+    /// Returns whether this process belongs to a node of a story file.
+    pub(super) fn is_of_node(&self) -> bool {
+        !matches!(self.subject, ProcessKind::Client | ProcessKind::Command)
+            && self.expectation != Expectation::Resident
     }
 
     /// Describes the process for a message. `name` is either the process name or the role name.

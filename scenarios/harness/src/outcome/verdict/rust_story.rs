@@ -65,7 +65,8 @@ pub(crate) struct NodeRecord {
     /// The record of the node's program. It lists only the executions that returned or exited.
     pub(crate) process: Process,
     pub(crate) state: ProgramState,
-    pub(crate) is_native: bool,
+    /// Whether the story would wait for it if it were a client. Native nodes need edition 3 for that.
+    pub(crate) is_awaited: bool,
     /// Whether a storm lists this node among its servers or clients.
     pub(crate) is_in_storm: bool,
     /// Whether a fault has destroyed data that the node had synced.
@@ -171,7 +172,7 @@ impl RustStory {
         }
         if extent == RunExtent::Complete {
             gaps.extend(self.untested());
-            warnings.extend(self.nodes.iter().filter_map(unfinished));
+            warnings.extend(self.nodes.iter().filter_map(|node| self.unfinished(node)));
             if self.is_strict {
                 gaps.extend(self.lacking(activity).into_iter().chain(self.not_recovered()));
                 gaps.extend(self.unobserved_faults(activity));
@@ -343,22 +344,32 @@ impl RustStory {
             (None, None) => MissingEvidence::NoReplyAfterRecovery,
         })
     }
-}
 
-/// Returns a warning if the node's process was still running at the end of the run, and so may not
-/// have reached its assertions.
-fn unfinished(node: &NodeRecord) -> Option<String> {
-    let advice = match node.process.expectation {
-        _ if node.state != ProgramState::Running || node.is_native => return None,
-        Expectation::Job => "with `edition = 2` the story waits for it",
-        Expectation::Unknown if !node.has_listened => "`World::wait` waits for it",
-        _ => return None,
-    };
-    Some(format!(
-        "{} was still running at the end, so its last assertions may not have run; {advice}, and \
-         `stage.runs_indefinitely` declares that it never finishes",
-        node.process.name
-    ))
+    /// Returns a warning if the node's program was still running at the end of the run, and so may not
+    /// have reached its assertions.
+    fn unfinished(&self, node: &NodeRecord) -> Option<String> {
+        // A client with a socket for datagrams looks like a server.
+        let may_await_answer = node.traffic.received == 0
+            && !node.has_listened_since_start
+            && !self.has_claim
+            && self.histories.is_empty()
+            && self.clients().next().is_none();
+        let advice = match node.process.expectation {
+            _ if node.state != ProgramState::Running => return None,
+            Expectation::Unknown if !node.is_awaited && (!node.has_listened || may_await_answer) => {
+                "with `edition = 3` the story waits for it"
+            }
+            _ if !node.is_awaited => return None,
+            Expectation::Job => "with `edition = 2` the story waits for it",
+            Expectation::Unknown if !node.has_listened => "`World::wait` waits for it",
+            _ => return None,
+        };
+        Some(format!(
+            "{} was still running at the end, so its last assertions may not have run; {advice}, and \
+             `stage.runs_indefinitely` declares that it never finishes",
+            node.process.name
+        ))
+    }
 }
 
 fn describe(end: &ProcessEnd) -> String {

@@ -74,7 +74,7 @@ impl RunContext {
         NodeRecord {
             process,
             state: self.clients.program_state(node),
-            is_native: self.clients.is_native(node),
+            is_awaited: self.clients.is_observed(node),
             is_in_storm: self.clients.has_role(node),
             is_damaged: self.faults.is_damaged(node),
             has_listened: self.clients.has_listened(node),

@@ -53,6 +53,11 @@ impl ClientTracker {
         !self.world.is_linked(node) && !self.world.is_executable(node)
     }
 
+    /// Returns whether the story waits for a node that it has given no role.
+    pub(crate) fn is_observed(&self, node: NodeId) -> bool {
+        self.setup.story.edition.counts_every_failure || !self.is_native(node)
+    }
+
     pub(crate) fn has_listened(&self, node: NodeId) -> bool {
         self.world.has_ever_listened(node) || self.world.is_listening(node)
     }
@@ -70,7 +75,7 @@ impl ClientTracker {
             other != node && world.failed_attempt(other).is_some_and(|attempt| attempt.server == Some(node))
         };
         !is_server
-            && !self.is_native(node)
+            && self.is_observed(node)
             && !self.has_listened(node)
             && has_contacted()
             && !world.all_nodes().any(seeks_it)

@@ -135,17 +135,28 @@ impl ClientTracker {
         }
         // Wait for processes without a known role, since they may still turn out to be servers or clients, or
         // reach their assertions.
-        let is_undetermined = |node| !self.is_native(node) && !self.has_listened(node);
+        let is_undetermined = |node| self.is_observed(node) && !self.has_listened(node);
         self.run_while(DEADLINE, limit, &|| self.running(Expectation::Unknown).any(is_undetermined)).await;
+        self.run_while(DEADLINE, limit, &|| self.may_have_datagram_client()).await;
         self.administrators_finish(limit).await;
         self.await_all(DEADLINE).await;
         let is_starting = |node| self.has_listened(node) && !self.world.is_listening(node);
         let is_recovering = || self.awaits_answer() || self.running(Expectation::Server).any(is_starting);
         self.run_while(DEADLINE, limit, &is_recovering).await;
-        let needs_grace = |node| !self.is_native(node) || self.expectation(node) == Expectation::Workload;
+        let needs_grace = |node| self.is_observed(node) || self.expectation(node) == Expectation::Workload;
         if self.world.all_nodes().any(needs_grace) {
             self.run_for(GRACE, limit).await;
         }
+    }
+
+    /// Returns whether the story has neither a claim nor a client, and several nodes without a role still run. One of
+    /// them is then probably a client that looks like a server, because it has a socket for datagrams.
+    fn may_have_datagram_client(&self) -> bool {
+        self.setup.story.edition.counts_every_failure
+            && !self.evidence.has_claim()
+            && self.running(Expectation::Unknown).count() > 1
+            && self.running(Expectation::Unknown).any(|node| !self.world.has_ever_listened(node))
+            && self.client_nodes().next().is_none()
     }
 
     /// Waits for the clients that the story has added to a cluster test. A client that loops indefinitely looks

@@ -187,6 +187,10 @@ impl RunEvidence {
         self.facts().rust.has_claim = true;
     }
 
+    pub(in crate::story) fn has_claim(&self) -> bool {
+        self.facts().rust.has_claim
+    }
+
     /// Records how the nodes of a Rust story have ended.
     pub(in crate::story) fn set_final_state(
         &self,
