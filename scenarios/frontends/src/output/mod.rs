@@ -165,6 +165,11 @@ pub(crate) fn with_logs(program: Program, world: World, name: &'static str) -> P
     })
 }
 
+/// Shows a fault or a phase between the lines of `with_logs`.
+pub(crate) fn show_event(world: World, text: &str) {
+    print(Stream::Stderr, &format!("{:10.6} --- {}", world.now().as_secs_f64(), printable(text)));
+}
+
 /// Shows each line on the stream to which the program wrote it.
 pub(crate) fn with_output(program: Program) -> Program {
     // These two characters mark the messages of a worker.

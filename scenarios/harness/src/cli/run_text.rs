@@ -39,8 +39,9 @@ pub(super) fn body(
     let is_unnamed = outcome.verdict == Verdict::Holds
         && outcome.tested.checks.is_empty()
         && outcome.tested.nothing.is_empty();
-    if let Some(story) = stories.iter().find(|story| is_unnamed && story.name() == outcome.story) {
-        text += &format!("  checked: \"{}\"\n", printable(story.claim()));
+    let story = stories.iter().find(|story| is_unnamed && story.name() == outcome.story);
+    if let Some(claim) = story.and_then(Story::stated_claim) {
+        text += &format!("  checked: \"{}\"\n", printable(claim));
     }
     if verbose {
         // The last argument is the number of runs that the counts cover.

@@ -292,7 +292,7 @@ impl ShrinkCommand {
             subject.request,
             ids,
             effort,
-            &mut |size| progress.message(size.to_string()),
+            &mut |size| progress.message(size.progress()),
             &mut save,
         );
         drop(progress);

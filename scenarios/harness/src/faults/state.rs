@@ -19,6 +19,7 @@ use super::plan::ending::FinalRestart;
 use super::topology::Topology;
 
 pub(crate) type FindLeader = Rc<dyn Fn() -> LocalBoxFuture<'static, Option<NodeId>>>;
+pub(crate) type ShowFault = Rc<dyn Fn(&str)>;
 pub(crate) type Hook<T = ()> = Rc<dyn Fn(NodeId) -> T>;
 
 #[derive(Default)]
@@ -64,6 +65,8 @@ pub(crate) struct FaultHooks {
     /// Waits until a server is ready.
     pub(crate) ready: Option<Hook<LocalBoxFuture<'static, ()>>>,
     pub(crate) on_upgrade: Option<Hook>,
+    /// Shows the beginning or the end of a fault, for `--logs`.
+    pub(crate) show: Option<ShowFault>,
     pub(crate) on_wipe: Option<Hook>,
     pub(crate) on_failover: Option<Hook<Option<Failover>>>,
 }

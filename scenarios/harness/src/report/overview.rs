@@ -68,7 +68,7 @@ impl<'a> Overview<'a> {
         findings: Option<&Path>,
     ) -> Overview<'a> {
         let story = |tally: &'a StoryTally| StoryOverview {
-            claim: stories.iter().find(|story| story.name() == tally.story).map(Story::claim),
+            claim: stories.iter().find(|story| story.name() == tally.story).and_then(Story::stated_claim),
             ..StoryOverview::new(tally, findings)
         };
         let stories = result.stories.iter().map(story).collect();

@@ -113,6 +113,10 @@ impl Overview<'_> {
                 .iter()
                 .fold("never tested:\n".to_owned(), |text, it| text + &line(&it.to_string(), 2));
         }
+        let assertions = items.iter().map(|it| Some(format!("\"{}\"", it.assertion()?)));
+        if let Some(names) = assertions.collect::<Option<Vec<_>>>().filter(|_| self.stories.len() == 1) {
+            return line(&first_that_fit("not reached: ", &names, WIDTH).replace('\n', " "), 0);
+        }
         let titles = Vec::from_iter(
             items.iter().map(|it| if self.stories.len() > 1 { it.to_string() } else { it.title() }),
         );

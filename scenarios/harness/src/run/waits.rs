@@ -18,7 +18,7 @@ pub(crate) fn add<T>(sim: &Sim, ran: &mut Outcome<T>, is_stalled: bool, places: 
     if finding.is_none() && !(is_stalled && ran.trace.is_some()) {
         return;
     }
-    let waits = sim.waits(places);
+    let waits = Vec::from_iter(sim.waits(places).into_iter().filter_map(of_user));
     if let Some(finding) = finding {
         // Keep the first clause of the simulator's message, and replace the rest by the waits.
         finding.message = witness(finding.message.split("; ").next().unwrap_or_default(), &waits);
@@ -29,6 +29,22 @@ pub(crate) fn add<T>(sim: &Sim, ran: &mut Outcome<T>, is_stalled: bool, places: 
         let line = json!({ "at": ran.now.as_nanos() as u64, "node": node, "event": "wait", "cause": 0, "what": what, "message": text });
         trace.extend(format!("{line}\n").bytes());
     }
+}
+
+/// Omits a task of the harness, unless it runs the user's code. In that case only the place of its spawn is omitted.
+fn of_user(mut wait: Waiting) -> Option<Waiting> {
+    // The simulator provides only a sentence, which a test of the reports pins.
+    let this_file = file!().replace('\\', "/");
+    let spawn = format!(" (spawned at {}", this_file.trim_end_matches("run/waits.rs"));
+    let Some((task, rest)) = wait.text.split_once(&spawn) else { return Some(wait) };
+    let (site, what) = rest.split_once(')')?;
+    let is_idle = [" waits for something outside", " waits for a timer", " waits for task "];
+    let is_own = !task.contains(" waits ") && !site.starts_with("cluster/mod.rs") && !what.contains(", in ");
+    if is_own && is_idle.iter().any(|idle| what.starts_with(idle)) {
+        return None;
+    }
+    wait.text = format!("{task}{what}");
+    Some(wait)
 }
 
 fn witness(head: &str, waits: &[Waiting]) -> String {

@@ -229,6 +229,11 @@ impl Story {
         self.claim
     }
 
+    /// Returns the claim, unless it is only the name of a test function, which shows no check.
+    pub(crate) fn stated_claim(&self) -> Option<&str> {
+        (!self.rules.is_test).then(|| self.claim())
+    }
+
     /// Returns the system that the story tests: its name up to the first `/`.
     pub fn system(&self) -> &'static str {
         self.name.split('/').next().unwrap_or(self.name)

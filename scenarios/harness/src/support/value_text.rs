@@ -71,7 +71,26 @@ pub(crate) fn payload(text: &str, most: usize) -> String {
     let styles =
         [(DEEPEST, ValueForm::Payload), (DEEPEST, ValueForm::BarePayload), (4, ValueForm::BarePayload)];
     let fitting = styles.into_iter().map(shown).find(|text| text.chars().count() <= most);
-    fitting.unwrap_or_else(|| cut(&shown((3, ValueForm::BarePayload)), most))
+    fitting.unwrap_or_else(|| first_fields(&shown((3, ValueForm::BarePayload)), most))
+}
+
+/// Shortens a value to the whole fields that fit into about `most` characters, and closes its brackets.
+fn first_fields(text: &str, most: usize) -> String {
+    let mut shorter = None;
+    let mut closers = String::new();
+    let mut is_quoted = false;
+    for (count, (at, c)) in text.char_indices().enumerate() {
+        match c {
+            _ if count == most => return shorter.unwrap_or_else(|| cut(text, most)),
+            '"' if !text[..at].ends_with('\\') => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            '(' | '[' | '{' => closers.insert(0, closing(c)),
+            ')' | ']' | '}' if !closers.is_empty() => _ = closers.remove(0),
+            ',' => shorter = Some(format!("{}, …{closers}", &text[..at])),
+            _ => {}
+        }
+    }
+    text.to_owned()
 }
 
 /// Shortens a text to `most` characters. Its end stays, since a nested error ends with its cause.
@@ -366,6 +385,11 @@ mod tests {
             sentence(&format!("{} is not Some({})", value(1), value(2))),
             "Tree (…, last 1) is not Tree (…, last 2)"
         );
+    }
+
+    #[test]
+    fn a_long_payload_loses_whole_fields() {
+        assert_eq!(payload("slot 4, ballots [4711, 4712, 4713], value 7", 25), "slot 4, ballots [4711, …]");
     }
 
     #[test]

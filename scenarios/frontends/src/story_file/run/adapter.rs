@@ -105,6 +105,7 @@ impl cluster::Adapter for Adapter {
     }
 
     fn final_reads(&self) -> Vec<Operation> {
+        self.run.show_phase(&format!("{} begins its final reads", self.member.host.name));
         self.workload.generator.borrow().final_reads().into_iter().map(final_read).collect()
     }
 

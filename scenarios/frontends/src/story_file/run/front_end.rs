@@ -94,6 +94,9 @@ impl ClusterFrontEnd for Started {
 
     fn final_checks(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async {
+            if self.has_final_checks() {
+                self.run.show_phase("the final checks begin");
+            }
             self.run.diagnosis.begin_audit();
             let start = |client| Client::start(&self.run, client, &self.nodes, None);
             let last = Vec::from_iter(self.run.clients_of(Phase::Final).into_iter().map(start));
@@ -112,11 +115,13 @@ impl Started {
         let run = &self.run;
         run.wait_for_announcement(self.clients.iter().map(|client| client.member)).await;
         sleep(storm.after).await;
+        run.show_phase("the storm begins");
         if run.can_stop_faults() {
             run.storm_with_quiet_periods(storm.lasts, async |from| self.storm_from(storm, from).await).await;
         } else {
             self.storm_from(storm, Duration::ZERO).await;
         }
+        run.show_phase("the storm ends, and the recovery begins");
     }
 
     /// Injects the faults that come after the time `from` of the storm.

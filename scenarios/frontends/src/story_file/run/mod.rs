@@ -171,10 +171,15 @@ impl Run {
             }
         }
         other_builds::warn_at_end(&self.stage, self.setup);
+        if self.shows_logs {
+            let world = self.world;
+            self.stage.context().faults.show_with(move |fault| output::show_event(world, fault));
+        }
         let nodes = Node::start_all(&self);
         failover::prepare(&self, &nodes);
         let servers = Vec::from_iter(nodes.iter().map(|node| node.clone() as Rc<dyn Server>));
         self.form_cluster(&nodes, &servers).await;
+        self.show_phase("the cluster is ready");
 
         let workload = Workload::new(&self);
         // Clients that only add to a history do not need each other, so `shrink` may leave some out.
@@ -199,6 +204,12 @@ impl Run {
             overtime: Cell::default(),
         };
         self.phases.run(&participants, &started).await;
+    }
+
+    fn show_phase(&self, text: &str) {
+        if self.shows_logs {
+            output::show_event(self.world, text);
+        }
     }
 
     fn clients_of(&self, phase: Phase) -> Vec<&'static Member> {

@@ -59,7 +59,16 @@ struct SourceRange {
 
 impl UntestedItem {
     pub(crate) fn title(&self) -> String {
-        format!("{} {}", <&str>::from(self.kind), self.name)
+        match self.kind {
+            // The name of an assertion is a sentence, which would read as a statement.
+            UntestedKind::Assertion => format!("reaching \"{}\"", self.name),
+            kind => format!("{} {}", <&str>::from(kind), self.name),
+        }
+    }
+
+    /// Returns the name of an assertion that was not reached.
+    pub(crate) fn assertion(&self) -> Option<&str> {
+        matches!(self.kind, UntestedKind::Assertion).then_some(&self.name)
     }
 }
 

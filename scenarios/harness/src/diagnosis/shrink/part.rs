@@ -202,6 +202,12 @@ impl RunSize {
         *self.faults.entry(name.to_owned()).or_default() += 1;
     }
 
+    /// Returns the line that shows the progress of shrinking.
+    pub(crate) fn progress(&self) -> String {
+        let faults = crate::support::counted(self.faults() as u64, "fault");
+        format!("shrinking: {faults}, {} left", crate::support::counted(self.operations as u64, "operation"))
+    }
+
     /// Returns whether removing delays and choices of the schedule one by one would take many runs.
     pub(crate) fn has_many_delays(&self) -> bool {
         self.delayed + self.choices > MANY_DELAYS

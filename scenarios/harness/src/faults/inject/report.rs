@@ -42,8 +42,13 @@ impl Injector {
             shared.record.entries.push(entry);
             shared.record.entries.len() - 1
         });
+        let show = self.shared.borrow().hooks.show.clone();
+        let fault =
+            show.as_ref().map(|_| format!("{}: {text}", due.fault.kind.name().noun)).unwrap_or_default();
+        show.iter().for_each(|show| show(&format!("fault: {fault}")));
         async move {
             self.end_of(due).await;
+            show.iter().for_each(|show| show(&format!("end of fault: {fault}")));
             let (Some(index), now) = (index, self.now()) else { return };
             let mut shared = self.shared.borrow_mut();
             shared.progress.announce_change();

@@ -20,9 +20,6 @@ const OUTAGES: usize = 3;
 /// The most characters of a line.
 const LONGEST: usize = 200;
 
-/// The columns of the terminal that remain after the indentation.
-const ROW: usize = crate::support::WIDTH - 4;
-
 /// The most tasks that are named for a stalled run.
 const WAITS: usize = 8;
 
@@ -34,14 +31,14 @@ fn cause(run: &ParsedRun<'_>, steps: &[ReportStep], waits: &[String]) -> String 
     chosen.sort_by(|a, b| b.score.total_cmp(&a.score));
     chosen.truncate(STEPS);
     chosen.extend(omitted_outages(run, steps, |step| chosen.iter().any(|other| std::ptr::eq(*other, step))));
-    chosen.order_by_key(|step| (step.first, step.look));
+    chosen.order_by_key(|step| (step.listed_at, step.look));
     let mut lines: Vec<String> = chosen.into_iter().map(|step| step_line(run.trace, step)).collect();
     lines.extend(waits.iter().take(WAITS).map(|wait| one_line(wait)));
     lines.join("\n")
 }
 
 /// Returns the text for a run that is explained by its messages instead of its logs. A violated history that was not
-/// shrunk gets only its trail. Other runs get the steps, and the trail if its value was found in a message or a file.
+/// shrunk gets only its trail. Other runs get the steps, followed by the trail if it adds anything.
 pub(super) fn of_linked_run(
     run: &ParsedRun<'_>,
     steps: &[ReportStep],
@@ -52,6 +49,11 @@ pub(super) fn of_linked_run(
     match trail {
         Some(trail) if !run.is_reduced && run.past.explained.is_some() => titled_trail(run.trace, trail),
         Some(trail) if trail.has_copies => format!("{steps}\n{}", titled_trail(run.trace, trail)),
+        Some(trail) if run.past.explained.is_some() => {
+            let title =
+                if trail.value.is_some() { "" } else { "The operations that contradict each other:\n" };
+            format!("{steps}\n{title}{}", titled_trail(run.trace, trail))
+        }
         Some(Trail { note: Some(note), .. }) => format!("{steps}\n{}", one_line(note)),
         _ => steps,
     }
@@ -113,16 +115,15 @@ fn predicate<'a>(sentence: &'a str, node: &str) -> &'a str {
     rest.filter(|rest| !rest.starts_with("and ")).unwrap_or(sentence)
 }
 
+/// Formats a step. Several different answers follow in lines of their own.
 pub(super) fn step_line(trace: &Trace<'_>, step: &ReportStep) -> String {
-    let text = predicate(&step.text, trace.called(step.node));
-    // A payload without a string rarely has the data of a client, so it gets only the rest of the line.
-    let used = line(trace, step.first, step.node, text).chars().count() + " (…)".chars().count();
-    let room = if step.said.contains('"') { LONGEST } else { ROW.saturating_sub(used) };
-    let text = match cut(&step.said, room) {
-        said if said.is_empty() || room == 0 => text.to_owned(),
-        said => format!("{text} ({said})"),
-    };
-    line(trace, step.first, step.node, &cut(&text, LONGEST))
+    let mut text = cut(predicate(&step.text, trace.called(step.node)), LONGEST);
+    let mut said = step.said.lines();
+    // The request may be empty.
+    let request = if step.said.contains('\n') && step.said.starts_with('→') { None } else { said.next() };
+    text.extend(request.map(|request| format!(" ({request})")));
+    let answers = said.map(|answer| format!("\n    {}", one_line(answer)));
+    line(trace, step.listed_at, step.node, &text) + &answers.collect::<String>()
 }
 
 /// Formats a trail (the events that involve a value from the failure) for the terminal. Includes

@@ -1,6 +1,7 @@
 // The strip above the diagram: the whole run to scale, with its messages, faults and the probability of the failure.
 
 function overview(view) {
+  $('overview').classList.toggle('curve', data.curve.length > 0);
   const canvas = $('overview'), brush = canvas.getContext('2d'), ratio = devicePixelRatio || 1;
   const { events, steps, end, ends_at } = view.run, width = canvas.clientWidth, height = canvas.clientHeight, floor = height - 15;
   const x = at => at / (ends_at || 1) * (width - 2) + 1;

@@ -99,7 +99,7 @@ impl FailedRun {
                 failure.trim_end()
             ));
             let notes = TestProgress::start(story);
-            let mut progress = |size: &RunSize| notes.note(format_args!("shrunk to {size} so far"));
+            let mut progress = |size: &RunSize| notes.note(size.progress());
             let effort = ShrinkBudget {
                 workers: Workers::with(settings.limits),
                 budget: BUDGET,

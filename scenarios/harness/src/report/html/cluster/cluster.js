@@ -4,15 +4,29 @@ const timeline = data.cluster || data.timeline;
 const LANE = 20, LOG_PAGE = 300;
 const BAR_NAMES = { up: 'up', fault: 'cut off, or another fault', down: 'down', leader: 'latest known leader', succeeded: 'an operation that succeeded', refused: 'failed', unanswered: 'has no answer', missing: 'a write that the last read lacks', contradicts: 'contradicts others' };
 
+// Returns the times that the lanes show: the whole run, unless all that matters lies in a small part of it.
+function timeRange(run) {
+  const { bars, logs, key_lines } = timeline, whole = { from: 0, until: run.ends_at || 1 };
+  const isFault = bar => bar.look === 'fault' || bar.look === 'down';
+  const times = [
+    ...bars.filter(bar => isFault(bar) || bar.look === 'contradicts' || bar.look === 'missing').map(bar => bar.from),
+    ...(currentTrail?.rows || []).map(row => row.at), ...key_lines.map(index => logs[index].at), run.events.at[run.end],
+  ];
+  const first = times.reduce((a, b) => Math.min(a, b)), last = times.reduce((a, b) => Math.max(a, b)), margin = (last - first) / 4;
+  if (!data.failed || !margin || last - first > whole.until / 3) return whole;
+  return { from: Math.max(first - margin, 0), until: Math.min(last + margin, whole.until) };
+}
+
 function drawLanes() {
-  const { bars, logs, key_lines } = timeline, [run] = data.runs, width = $('cluster').clientWidth;
+  const { logs, key_lines } = timeline, [run] = data.runs, width = $('cluster').clientWidth, { from, until } = timeRange(run);
+  const bars = timeline.bars.filter(bar => bar.until >= from && bar.from <= until);
   const nodes = [...new Set([...bars, ...key_lines.map(index => logs[index])].map(({ node }) => node))].sort((a, b) => a - b);
   const left = 12 + 8 * Math.min(14, Math.max(2, ...nodes.map(node => run.nodes[node].length))), floor = nodes.length * LANE;
-  const x = at => left + at / (run.ends_at || 1) * (width - left - 12), y = node => nodes.indexOf(node) * LANE;
+  const scale = (width - left - 12) / (until - from), x = at => left + (Math.min(Math.max(at, from), until) - from) * scale, y = node => nodes.indexOf(node) * LANE;
   const picture = element('svg', { width, height: floor + 16, role: 'img', 'aria-label': 'A lane for each node, time to the right' });
-  const unit = 10 ** Math.floor(Math.log10(run.ends_at / 10 || 1)), step = [1, 2, 5, 10, 20, 50, 100].map(times => times * unit).find(step => x(step) - left > 70) || Infinity;
-  for (let at = 0; x(at) < width - 40; at += step) {
-    picture.append(element('line', { class: 'tick', x1: x(at), x2: x(at), y2: floor + 4 }), element('text', { class: 'label', x: x(at) + 3, y: floor + 12 }, at ? duration(at) : '0'));
+  const unit = 10 ** Math.floor(Math.log10((until - from) / 10)), step = [1, 2, 5, 10, 20, 50, 100].map(times => times * unit).find(step => step * scale > 70) || Infinity;
+  for (let at = from && Math.ceil(from / step) * step; x(at) < width - 40; at += step) {
+    picture.append(element('line', { class: 'tick', x1: x(at), x2: x(at), y2: floor + 4 }), element('text', { class: 'label', x: x(at) + 3, y: floor + 12 }, from ? clock(at) : at ? duration(at) : '0'));
   }
   for (const node of nodes) picture.append(element('text', { y: y(node) + 14 }, run.nodes[node].slice(0, 14)));
   // A client's operations lie on top of its faults.
@@ -36,7 +50,7 @@ function drawLanes() {
   const sample = ([look, name]) => element('span', {}, element('i', { class: `sample bar ${look}` }), name);
   $('lanes').replaceChildren(picture, element('p', { class: 'quiet' }, ...Object.entries(BAR_NAMES).filter(([look]) => bars.some(bar => bar.look === look)).map(sample),
     currentTrail?.value ? sample(['mention', currentTrail.value]) : null));
-  drawLatency(x, left, width);
+  drawLatency(bars, x, left, width);
 }
 
 // Returns an entry of a log. It unfolds to its lines as they were printed.

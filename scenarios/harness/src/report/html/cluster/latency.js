@@ -2,8 +2,8 @@
 
 const OUTCOMES = ['succeeded', 'refused', 'unanswered', 'missing', 'contradicts'];
 
-function drawLatency(x, left, width) {
-  const HEIGHT = 110, TOP = 20, { bars } = timeline, [run] = data.runs;
+function drawLatency(bars, x, left, width) {
+  const HEIGHT = 110, TOP = 20, [run] = data.runs;
   const operations = OUTCOMES.flatMap(look => bars.filter(bar => bar.look === look));
   if (!operations.length) return;
   const exponent = bar => Math.log10(Math.max(bar.until - bar.from, 1e3));
@@ -23,5 +23,6 @@ function drawLatency(x, left, width) {
     const isOpen = bar.look === 'unanswered', cy = isOpen ? 5 : y(exponent(bar));
     plot.append(element('circle', { class: `bar ${bar.look}`, cx: x(bar.from), cy, r: bar.look === 'contradicts' ? 4 : 2 }, title(bar, isOpen ? '' : ` (${duration(bar.until - bar.from)})`)));
   }
-  $('latency').replaceChildren(element('h2', {}, 'Latency and outcomes ', element('small', {}, 'Faults are shaded, and operations without an answer are at the top.')), plot);
+  $('latency').parentNode.hidden = false;
+  $('latency').replaceChildren(plot, element('p', { class: 'quiet' }, 'Faults are shaded, and operations without an answer are at the top.'));
 }

@@ -77,7 +77,9 @@ impl<'a> TrafficStats<'a> {
         let is_remarkable = all.iter().any(is_odd);
         let (first, from) = (all[0].sent, all[0].from);
         let score = if first > run.past.end { 0.0 } else { self.score(index, exchange, &all, is_remarkable) };
-        let mut step = ReportStep::new(StepKind::Message, first, from, sentence(run, exchange), score);
+        let said = said(run, exchange);
+        let text = sentence(run, exchange, said.len() > 1);
+        let mut step = ReportStep::new(StepKind::Message, first, from, text, score);
         let ends = all.iter().flat_map(|msg| [msg.arrived, msg.lost.as_ref().map(|loss| loss.at)]);
         step.last = ends.flatten().max().unwrap_or(first);
         let (sort, novelty) = self.sorts[index];
@@ -85,7 +87,8 @@ impl<'a> TrafficStats<'a> {
         // Only the first of many similar, uneventful exchanges mentions the others.
         step.alike = if novelty > 0.0 && alike > 2 && !is_remarkable { alike } else { 0 };
         step.messages = messages;
-        step.said = said(run, exchange);
+        // Each of several different answers gets a line.
+        step.said = said.join(if said.len() > 2 { "\n" } else { " " }).trim_start().to_owned();
         step
     }
 
@@ -156,7 +159,10 @@ fn ranks(run: &ParsedRun<'_>) -> BTreeMap<usize, usize> {
 const REQUEST: usize = 150;
 const ANSWER: usize = 100;
 
-/// Returns the beginning of what a message says.
+/// The most different answers in a step.
+const ANSWERS: usize = 5;
+
+/// Returns what a message says, in about `most` characters.
 fn payload(run: &ParsedRun<'_>, message: &TracedMessage, most: usize) -> String {
     match run.trace.detail(message.sent).payload {
         text if message.role != SegmentRole::Call => cut(&without_runs(&text), most),
@@ -189,13 +195,13 @@ fn only_name(payload: &str) -> Option<&str> {
 }
 
 /// Returns what the calls of an exchange said: a request, and the different answers.
-fn said(run: &ParsedRun<'_>, exchange: &Exchange) -> String {
+fn said(run: &ParsedRun<'_>, exchange: &Exchange) -> Vec<String> {
     let mut requests: Vec<&TracedMessage> =
         exchange.requests.iter().map(|request| &run.messages.all[*request]).collect();
     // The one that led to the failure comes first.
     requests.order_by_key(|request| !run.past.chain.contains(&request.sent));
     if requests[0].role != SegmentRole::Call {
-        return String::new();
+        return Vec::new();
     }
     let mut answers: Vec<(String, Vec<&str>)> = Vec::new();
     for answer in requests.iter().filter_map(|request| request.answer).map(|answer| &run.messages.all[answer])
@@ -206,13 +212,17 @@ fn said(run: &ParsedRun<'_>, exchange: &Exchange) -> String {
             None => answers.push((text, vec![name])),
         }
     }
-    answers.retain(|(text, _)| !text.is_empty());
+    if answers.iter().all(|(text, _)| text.is_empty()) {
+        answers.clear();
+    }
+    answers.truncate(ANSWERS);
+    answers.iter_mut().for_each(|(_, names)| names.order());
+    answers.order_by_key(|(_, names)| names[0]);
     let answer = |(text, names): &(String, Vec<&str>)| match requests.len() {
-        1 => format!(" → {text}"),
-        _ => format!(" → {}: {text}", list(names)),
+        1 => format!("→ {text}"),
+        _ => format!("→ {}: {}", list(names), if text.is_empty() { "ok" } else { text }),
     };
-    let answers: String = answers.iter().take(2).map(answer).collect();
-    format!("{}{answers}", payload(run, requests[0], REQUEST)).trim_start().to_owned()
+    [payload(run, requests[0], REQUEST)].into_iter().chain(answers.iter().map(answer)).collect()
 }
 
 /// Says what a node did by sending a message to some others.
@@ -239,8 +249,8 @@ fn action(run: &ParsedRun<'_>, message: &TracedMessage, to: &str) -> String {
     }
 }
 
-/// Says what was sent to whom, and what became of it.
-fn sentence(run: &ParsedRun<'_>, exchange: &Exchange) -> String {
+/// Says what was sent to whom, and what became of it. If the step `shows_answers`, they say who has answered.
+fn sentence(run: &ParsedRun<'_>, exchange: &Exchange, shows_answers: bool) -> String {
     let (trace, messages) = (run.trace, run.messages);
     let requests: Vec<&TracedMessage> =
         exchange.requests.iter().map(|request| &messages.all[*request]).collect();
@@ -299,7 +309,7 @@ fn sentence(run: &ParsedRun<'_>, exchange: &Exchange) -> String {
     say(&silent, "no answer", "no answer from");
     let is_answered =
         |request: &&TracedMessage| answer(request).is_some_and(|answer| answer.arrived.is_some());
-    if parts.is_empty() && !is_one && requests.iter().all(is_answered) {
+    if parts.is_empty() && !is_one && !shows_answers && requests.iter().all(is_answered) {
         parts.push("all answer".into());
     }
     let first = requests[0];

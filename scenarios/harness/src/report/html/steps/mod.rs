@@ -45,11 +45,13 @@ pub(super) enum StepKind {
 pub(super) struct ReportStep {
     pub(super) first: usize,
     pub(super) last: usize,
+    /// The event at which a list of lines shows it. That is the end of an operation, whose result follows its messages.
+    pub(super) listed_at: usize,
     pub(super) node: usize,
     /// If this step is a partition, the other nodes on the same side as `node`.
     pub(super) other_nodes: Vec<usize>,
     pub(super) text: String,
-    /// The shortened payloads of its request and the answers.
+    /// The shortened payloads of its request and the answers. If the answers differ, each has a line.
     pub(super) said: String,
     pub(super) score: f64,
     pub(super) look: StepKind,
@@ -81,6 +83,7 @@ impl ReportStep {
         Self {
             first,
             last: first,
+            listed_at: first,
             node,
             text,
             other_nodes: Vec::new(),
@@ -193,6 +196,9 @@ fn span_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         let mut step =
             ReportStep::new(look, span.first, span.node, text, if is_before { score } else { 0.1 });
         step.last = span.last.unwrap_or(trace.events.len() - 1);
+        if span.what == SpanKind::Operation {
+            step.listed_at = span.known_end().unwrap_or(span.first);
+        }
         step.short.clone_from(&span.short);
         step.lane = span.lane;
         step.outage = span.outage;

@@ -2,12 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{FileUse, ParsedRun, ReportStep, StepKind, rarity, retries, values};
+use super::{FileUse, ParsedRun, ReportStep, StepKind, clues, rarity, retries, values};
 use crate::report::html::files::FileActivity;
 use crate::report::html::{EventKind, OutageKind};
 
 /// The number of latest faults of each kind that count as relevant just because they are recent.
 const FAULTS: usize = 3;
+
+/// The most values of a failed assertion that are looked for.
+const MAX_OPERANDS: usize = 6;
 
 /// Changes the scores of steps, which are in the order of their first events.
 pub(super) fn weigh(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
@@ -21,6 +24,7 @@ pub(super) fn weigh(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     wanted.retain(|value| run.trace.node(value).is_none());
     let wanted: Vec<_> = wanted.into_iter().collect();
     by_values(steps, &wanted);
+    by_operands(run, steps);
     by_operations(run, steps);
     by_node(run, steps);
     by_files(run, steps);
@@ -52,6 +56,36 @@ fn by_values(steps: &mut [ReportStep], wanted: &[&str]) {
     }
     for (index, weight) in raised {
         steps[index].score += weight;
+    }
+}
+
+/// Raises the calls that carry the operands of a failed `assert_eq!`. A node chooses such a value from the answers to
+/// its previous call, so that is raised too.
+fn by_operands(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
+    let operands = run.witness.iter().filter_map(|line| {
+        let line = line.trim_start();
+        let operand = line.strip_prefix("left: ").or_else(|| line.strip_prefix("right: "))?;
+        // The place of the panic follows the last operand.
+        Some(operand.rsplit_once(" (").map_or(operand, |(operand, _)| operand))
+    });
+    let sides = Vec::from_iter(operands.map(clues));
+    let [left, right] = &sides[..] else { return };
+    let kind = |step: &ReportStep| step.messages.first().map(|first| run.messages.all[*first].kind);
+    for operand in left.symmetric_difference(right).take(MAX_OPERANDS) {
+        let has_it = |index: &usize| {
+            steps[*index].said.contains(operand) && clues(&steps[*index].said).contains(operand)
+        };
+        let carriers = Vec::from_iter((0..steps.len()).filter(has_it));
+        for (rank, index) in carriers.iter().rev().enumerate() {
+            let weight = 14.0 * rarity(carriers.len(), 20.0) / (1.0 + rank as f64 / 6.0);
+            let (earlier, [step, ..]) = steps.split_at_mut(*index) else { continue };
+            step.score += weight;
+            let previous =
+                earlier.iter_mut().rfind(|it| it.node == step.node && it.look == StepKind::Message);
+            if let Some(previous) = previous.filter(|it| kind(it) != kind(step)) {
+                previous.score += weight / 2.0;
+            }
+        }
     }
 }
 

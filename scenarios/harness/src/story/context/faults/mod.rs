@@ -98,6 +98,11 @@ impl FaultControl {
         self.with(|storm| storm.hooks.on_upgrade = Some(upgrade));
     }
 
+    /// Sets the callback that gets a line at the beginning and at the end of each fault.
+    pub fn show_with(&self, show: impl Fn(&str) + 'static) {
+        self.with(|storm| storm.hooks.show = Some(Rc::new(show)));
+    }
+
     pub(crate) fn on_wipe(&self, prepare: Hook) {
         self.with(|storm| storm.hooks.on_wipe = Some(prepare));
     }
