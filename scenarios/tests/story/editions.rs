@@ -357,3 +357,43 @@ async fn one_run_with_a_read_after_a_fault_is_enough(stage: Stage) {
 async fn the_first_edition_needs_no_read_after_a_fault(stage: Stage) {
     read_before_the_crash(stage).await;
 }
+
+/// Starts a native client that asserts something after the story has returned.
+fn start_late_client(stage: &Stage, has_socket: bool) {
+    use stormglass::sim::net::UdpSocket;
+    let open = async |address| UdpSocket::bind(address).await.unwrap();
+    stage.world().node("server", move || async move {
+        let _socket = open("0.0.0.0:7000").await;
+        pending::<()>().await;
+    });
+    stage.world().node("auditor", move || async move {
+        let _socket = if has_socket { Some(open("0.0.0.0:0").await) } else { None };
+        stormglass::sim::time::sleep(5 * SECOND).await;
+        check_balance();
+    });
+}
+
+#[story(edition = 3, seeds = 1, shrink = "1ms")]
+#[should_panic(expected = "the balance is negative")]
+async fn a_native_client_is_awaited(stage: Stage) {
+    start_late_client(&stage, false);
+}
+
+#[story(edition = 3, seeds = 1, shrink = "1ms")]
+#[should_panic(expected = "the balance is negative")]
+async fn a_native_client_with_a_socket_for_datagrams_is_awaited(stage: Stage) {
+    start_late_client(&stage, true);
+}
+
+#[story(edition = 2, seeds = 1)]
+#[ignore = "part of another test"]
+async fn story_with_a_late_client(stage: Stage) {
+    start_late_client(&stage, true);
+    stormglass::sim::time::sleep(SECOND).await;
+}
+
+#[test]
+fn earlier_editions_warn_of_a_native_client() {
+    let folder = tempfile::tempdir().unwrap();
+    run(folder.path(), &["--ignored", "story_with_a_late_client"]).has(0, &["auditor was still running"]);
+}

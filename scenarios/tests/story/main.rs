@@ -19,6 +19,7 @@ mod native_store;
 mod passing;
 mod planner;
 mod recovery;
+mod reports;
 mod sabotage;
 mod seeds;
 mod sharing;

@@ -28,10 +28,7 @@ pub(crate) const TESTS: &[Test] = &[
         "coverage::forks_and_linked_processes_add_to_the_profile_of_llvm",
         forks_and_linked_processes_add_to_the_profile_of_llvm,
     ),
-    (
-        "coverage::a_pass_has_five_lines_with_corpus_and_coverage",
-        a_pass_has_five_lines_with_corpus_and_coverage,
-    ),
+    ("coverage::coverage_adds_one_line_to_a_pass", coverage_adds_one_line_to_a_pass),
 ];
 
 const SERVER: &str = "[settings]\nside = ['left', 'right']\n\
@@ -230,7 +227,7 @@ fn forks_and_linked_processes_add_to_the_profile_of_llvm() {
     assert!(profile.as_chunks().0.contains(&12345_u64.to_ne_bytes()), "each call counts once");
 }
 
-fn a_pass_has_five_lines_with_corpus_and_coverage() {
+fn coverage_adds_one_line_to_a_pass() {
     let Some(folder) = server("-g").filter(|_| probes::ARE_SUPPORTED) else { return };
     let folder = folder.path();
     fs::write(folder.join("c.sh"), "sleep 2; false").unwrap();
@@ -239,8 +236,9 @@ fn a_pass_has_five_lines_with_corpus_and_coverage() {
     let ran = call(folder, "fuzz s.toml --from 0 --seeds 2 -j1 --corpus corpus --coverage c.info").code(0);
     let lines =
         ran.out.lines().chain(ran.err.lines()).filter(|line| !line.starts_with("warning: not covered"));
-    assert_eq!(lines.count(), 5, "{}{}", ran.out, ran.err);
-    ran.stdout("checked: ")
+    assert_eq!(lines.count(), 6, "{}{}", ran.out, ran.err);
+    ran.stdout("s.toml: ok. 2 runs")
+        .stdout("\n  checked: ")
         .stdout("functions ran")
         .stdout("never tested: ")
         .stdout("1 finding run, 0 still failing");

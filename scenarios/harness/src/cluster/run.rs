@@ -303,8 +303,9 @@ impl ClusterTest {
                     "a client has had no answer, although there was no fault (`deadline` gives more time){errors}"
                 )
             };
+            let clients = || self.clients.iter().map(|client| client.name.clone()).collect();
             self.phases
-                .within_deadline("the cluster answers before the storm", answered, describe, Vec::new)
+                .within_deadline("the cluster answers before the storm", answered, describe, clients)
                 .await;
             let participants = Participants {
                 servers: self.servers.clone(),

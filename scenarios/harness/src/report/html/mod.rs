@@ -55,6 +55,7 @@ use self::words::{cut, time};
 use crate::diagnosis::explain::{DecisiveStep, Explanation, FailureEstimate};
 use crate::outcome::{Clue, RunResult, Violation, ViolationKind};
 use crate::report;
+use crate::report::headlines::failing_operation;
 
 /// If only a trace is given, this many log lines make the report treat it as a run of executables.
 const MANY_LOG_LINES: usize = 30;
@@ -170,7 +171,9 @@ impl HtmlReport<'_> {
         // This also reduces `past.known` to the peers whose silence may explain the failure.
         let silence =
             silence::confirm(&mut past, &trace, &messages, &spans, other.as_ref().map(|(_, other)| other));
-        let witness = violation.map(report::witness).unwrap_or_default();
+        let cause = self.outcome.and_then(|outcome| failing_operation(outcome.failures.first()?));
+        let witness =
+            Vec::from_iter(cause.into_iter().chain(violation.into_iter().flat_map(report::witness)));
         let run = ParsedRun {
             trace: &trace,
             messages: &messages,
@@ -197,7 +200,7 @@ impl HtmlReport<'_> {
             other_failures: self.outcome.into_iter().flat_map(report::other_failures).collect(),
             witness: &witness,
             whole_witness: violation
-                .filter(|violation| violation.witness != witness.join("\n"))
+                .filter(|violation| !witness.join("\n").ends_with(&violation.witness))
                 .map(|violation| cut(&violation.witness, 20_000)),
             clues: self.outcome.map_or(&[], |outcome| &outcome.clues),
             waits: waits(&trace, &witness),

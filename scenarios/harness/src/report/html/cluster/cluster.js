@@ -10,7 +10,7 @@ function timeRange(run) {
   const isFault = bar => bar.look === 'fault' || bar.look === 'down';
   const times = [
     ...bars.filter(bar => isFault(bar) || bar.look === 'contradicts' || bar.look === 'missing').map(bar => bar.from),
-    ...(currentTrail?.rows || []).map(row => row.at), ...key_lines.map(index => logs[index].at), run.events.at[run.end],
+    ...(currentTrail?.value ? currentTrail.rows : []).map(row => row.at), ...key_lines.map(index => logs[index].at), run.events.at[run.end],
   ];
   const first = times.reduce((a, b) => Math.min(a, b)), last = times.reduce((a, b) => Math.max(a, b)), margin = (last - first) / 4;
   if (!data.failed || !margin || last - first > whole.until / 3) return whole;
