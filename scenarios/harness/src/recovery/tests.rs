@@ -36,6 +36,7 @@ impl ProbedRun {
                 during,
                 ending,
                 error: None,
+                error_source: crate::outcome::ErrorSource::Program,
             },
         );
     }
@@ -169,6 +170,7 @@ fn declined_writes_do_not_turn_one_failure_into_an_outage() {
                 during: run.now..run.now,
                 ending,
                 error: None,
+                error_source: crate::outcome::ErrorSource::Program,
             };
             run.availability.add_operation("c1", &attempt);
         }

@@ -11,6 +11,7 @@ use stormglass_harness::internal::ErrorOrigin;
 use stormglass_sim::process::Stream;
 
 use self::lines::Line;
+use super::native_stacks::is_part_of_stack;
 use super::released::fatal_message;
 use super::text::{contains_any, indentation, starts_with_any};
 pub(super) use go::Races;
@@ -25,7 +26,7 @@ const SURVIVED_AFTER: usize = 20;
 const MAX_ORIGINS: usize = 100;
 
 /// Tracks the latest error in a stretch of output.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Errors {
     report: Option<Report>,
     races: go::Races,
@@ -37,9 +38,12 @@ pub(super) struct Errors {
     last_complaint: Option<Line>,
     /// The last line that was not blank, without its indentation.
     previous: String,
+    /// Whether native stack traces are ignored. Version 0.2.2 took their lines for messages.
+    skips_stacks: bool,
 }
 
 /// A panic, an exception or a fatal message, which may span many lines.
+#[derive(Clone)]
 struct Report {
     format: Format,
     stream: Stream,
@@ -52,6 +56,7 @@ struct Report {
     causes: rust::Causes,
 }
 
+#[derive(Clone)]
 enum Format {
     Python(Traceback),
     Rust(rust::Panics),
@@ -61,6 +66,10 @@ enum Format {
 }
 
 impl Errors {
+    pub(super) fn without_stacks(self) -> Errors {
+        Errors { skips_stacks: true, ..self }
+    }
+
     pub(super) fn read(&mut self, stream: Stream, line: &str) {
         let line = line.trim_end();
         let text = line.trim_start();
@@ -78,6 +87,8 @@ impl Errors {
             self.later.clear();
             self.last = None;
             self.last_complaint = None;
+        } else if self.skips_stacks && is_part_of_stack(line) {
+            return;
         } else if indentation(line) == 0 && !text.starts_with("note: ") {
             let line = Line { stream, text: text.to_owned() };
             if self.report.is_some() && self.later.len() <= SURVIVED_AFTER {
@@ -128,6 +139,12 @@ impl Errors {
     /// Returns whether the latest report is a panic that Go's test runner has caught and raised again.
     pub(super) fn is_panic_of_test(&self) -> bool {
         matches!(&self.report, Some(Report { format: Format::Go(panic), .. }) if panic.is_of_test())
+    }
+
+    /// Returns whether the latest report is a panic of Go or Rust that the program has not survived.
+    pub(super) fn is_panic(&self) -> bool {
+        let report = self.report.as_ref().filter(|_| self.later.len() <= SURVIVED_AFTER);
+        report.is_some_and(|it| matches!(it.format, Format::Go(_) | Format::Rust(_)) && it.ends_program())
     }
 
     /// Returns whether the latest report is that of an exception which has ended only its thread.

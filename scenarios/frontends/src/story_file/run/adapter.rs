@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use stormglass_check::printed::{Line, Role, error_text};
 use stormglass_harness::internal::cluster::{
-    self, Driver, OpEnding, Pace, ProbeEnd, ProbeLog, Purpose, RehearsalStep,
+    self, Driver, ErrorSource, OpEnding, Pace, ProbeEnd, ProbeLog, Purpose, RehearsalStep,
 };
 use stormglass_harness::internal::recovery::{
     Attempt, DataAccess, OpCategory, OperationKind, Probe, ProbeOp, RequestClass,
@@ -105,6 +105,7 @@ impl cluster::Adapter for Adapter {
     }
 
     fn final_reads(&self) -> Vec<Operation> {
+        self.run.show_phase(&format!("{} begins its final reads", self.member.host.name));
         self.workload.generator.borrow().final_reads().into_iter().map(final_read).collect()
     }
 
@@ -308,8 +309,9 @@ impl Adapter {
             None => self.ask(operation, limit).await,
         };
         let Some(line) = line else {
+            let error_source = self.source_of_silence();
             return Some(Performed {
-                attempt: Attempt { error: Some(self.why_silent()), ..log.abandon(&open) },
+                attempt: Attempt { error: Some(self.why_silent()), error_source, ..log.abandon(&open) },
                 line: None,
             });
         };
@@ -335,6 +337,7 @@ impl Adapter {
         let (world, called_at) = (self.run.world, self.run.world.now());
         world.note_on(self.host, &format!("operation {name}"));
         let line = self.ask(&json!({"op": name}), limit).await;
+        let error_source = if line.is_some() { ErrorSource::Program } else { self.source_of_silence() };
         let error = match &line {
             Some(line) => Line::parse(&self.member.host.name, line, Role::Answer)
                 .map_or_else(Some, |it| error_of(&it, line)),
@@ -349,6 +352,7 @@ impl Adapter {
             during: called_at..world.now(),
             ending,
             error,
+            error_source,
         };
         Some(Performed { attempt, line })
     }
@@ -356,6 +360,10 @@ impl Adapter {
     async fn ask(&mut self, operation: &Value, limit: Duration) -> Option<Vec<u8>> {
         self.send(&format!("{operation}\n"));
         self.receive(limit).await
+    }
+
+    fn source_of_silence(&self) -> ErrorSource {
+        if self.silence.borrow().is_some() { ErrorSource::Program } else { ErrorSource::Simulator }
     }
 
     fn why_silent(&self) -> String {

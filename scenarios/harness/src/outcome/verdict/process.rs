@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::Exit;
 
-use crate::outcome::{ErrorOrigin, Symptoms};
+use crate::outcome::{ErrorOrigin, StallCause, Symptoms};
 
 /// What a story expects of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,6 +107,8 @@ pub struct ChildExit {
     pub exit: Exit,
     /// Its error message and stack, as far as they are known.
     pub origin: ErrorOrigin,
+    /// Whether that error is a failed assertion, a panic or a programming error.
+    pub is_defect: bool,
 }
 
 /// A [`ChildExit`], and the circumstances of its end.
@@ -115,6 +117,12 @@ pub(crate) struct ChildRecord {
     pub(crate) child: ChildExit,
     pub(crate) at: Duration,
     pub(crate) prior_fault: Option<PriorFault>,
+}
+
+impl ChildRecord {
+    pub(super) fn is_explained(&self) -> bool {
+        matches!(self.prior_fault, Some(PriorFault::Damage | PriorFault::DiskError))
+    }
 }
 
 /// One execution of a process, from a start or restart until its exit.
@@ -158,6 +166,8 @@ pub struct Process {
     pub(crate) node: Option<NodeId>,
     pub(crate) starts: Vec<Execution>,
     pub(super) is_optional: bool,
+    /// Whether an abort or a defect fails the run although a supervisor or a script restarts the program.
+    pub(crate) counts_every_failure: bool,
 }
 
 impl Process {
@@ -172,6 +182,7 @@ impl Process {
             node: None,
             starts: Vec::new(),
             is_optional: false,
+            counts_every_failure: false,
         }
     }
 
@@ -206,12 +217,17 @@ impl Process {
         self.starts.last()?.end.as_ref()
     }
 
-    /// Returns the error with which the process last ended by itself.
+    /// Returns the error with which the process last ended by itself, as version 0.2.2 found it.
     pub(crate) fn last_exit_message(&self) -> Option<String> {
         let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
-        // The id of a stall includes only one message. Prefer the superseded one, so that the ids in users' files of
-        // known failures stay valid.
         origin.superseded.as_deref().unwrap_or(origin).message.clone()
+    }
+
+    /// Returns the error that supersedes `last_exit_message`, if there is one.
+    pub(crate) fn last_exit_cause(&self) -> Option<StallCause> {
+        let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
+        let error = origin.message.clone().or_else(|| origin.last_line.clone());
+        Some(StallCause { error: error.filter(|_| origin.superseded.is_some())?, operation: None })
     }
 
     pub(crate) fn last_exit_line(&self) -> Option<String> {
@@ -226,6 +242,12 @@ impl Process {
     pub(crate) fn may_be_server(&self) -> bool {
         self.subject == ProcessKind::Node
             && !matches!(self.expectation, Expectation::Job | Expectation::Workload)
+    }
+
+    /// Returns whether this process belongs to a node of a story file.
+    pub(super) fn is_of_node(&self) -> bool {
+        !matches!(self.subject, ProcessKind::Client | ProcessKind::Command)
+            && self.expectation != Expectation::Resident
     }
 
     /// Describes the process for a message. `name` is either the process name or the role name.

@@ -3,6 +3,7 @@
 //! `storm.rs` runs the storms, `time_scale.rs` stretches them, and `forming.rs` strikes before them. The planners
 //! and the injector that it uses are in the top module `faults`.
 
+mod disturbance;
 mod forming;
 mod storm;
 mod time_scale;
@@ -41,6 +42,7 @@ pub struct FaultControl {
     storm_length: Cell<Option<Duration>>,
     storm_ended_at: Cell<Option<Duration>>,
     has_paced_clients: Cell<bool>,
+    disturbance: Cell<disturbance::Disturbance>,
 }
 
 impl FaultControl {
@@ -62,6 +64,7 @@ impl FaultControl {
             storm_length: Cell::default(),
             storm_ended_at: Cell::default(),
             has_paced_clients: Cell::default(),
+            disturbance: Cell::default(),
         }
     }
 
@@ -94,6 +97,11 @@ impl FaultControl {
 
     pub(crate) fn on_upgrade(&self, upgrade: Hook) {
         self.with(|storm| storm.hooks.on_upgrade = Some(upgrade));
+    }
+
+    /// Sets the callback that gets a line at the beginning and at the end of each fault.
+    pub fn show_with(&self, show: impl Fn(&str) + 'static) {
+        self.with(|storm| storm.hooks.show = Some(Rc::new(show)));
     }
 
     pub(crate) fn on_wipe(&self, prepare: Hook) {
