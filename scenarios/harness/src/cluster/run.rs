@@ -45,6 +45,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     connect: OnServer<C>,
     call: UserCall<C, Op, Reply>,
 ) {
+    // From edition 3 on, written values are long and unique, so that a report can follow them.
     let is_distinctive = cluster.stage.context().edition().has_strict_defaults;
     let workload = if is_distinctive { workload.distinctive_values() } else { workload };
     let mut test = or_end(&cluster.stage, ClusterTest::new(&cluster, plan(&cluster, &workload))).await;
@@ -52,7 +53,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     let workload =
         or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
             .await;
-    // Clients that exist already are the story's own, as opposed to those started below.
+    // Clients that exist already are the story's own, such as an administrator. The run awaits them separately.
     cluster.stage.context().clients.mark_administrators();
     test.form_cluster(&cluster.setup).await;
     let shared = Rc::new(ClientSetup {
@@ -80,6 +81,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
         let work = async move {
             if takes_part {
                 client.wait_for_answer(pace.timeout).await;
+                // One client asks each server, to learn how many of them work without faults.
                 if number == 1 {
                     client.survey(pace.timeout).await;
                 }
@@ -172,6 +174,7 @@ struct ClusterTest {
     last_errors: Rc<RefCell<Vec<LastError>>>,
     monitors: Rc<[InvariantMonitor]>,
     is_history_valid: Box<dyn Fn() -> bool>,
+    /// Allows further writes and a second round of final reads, for the restart after the first.
     reopen_history: Box<dyn Fn()>,
     kinds: Box<dyn Fn() -> Vec<OperationKind>>,
     pending_call: Rc<dyn Fn() -> Option<NodeId>>,
@@ -248,7 +251,9 @@ impl ClusterTest {
         }
         let servers = self.server_nodes();
         self.stage.context().clients.assign_roles(&servers, &[]);
-        faults.strike_during(join(setup, sleep(FORMING)), self.weather, &servers).await;
+        let forming = join(setup, sleep(FORMING)).map(drop).boxed_local();
+        // These servers have no test of readiness.
+        faults.strike_during(forming, self.weather, &servers, async |_| ()).await;
     }
 
     /// Tries a step of the setup on one server after the other, until it succeeds.

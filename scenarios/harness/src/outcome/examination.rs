@@ -151,6 +151,8 @@ pub struct Examination {
     pub(crate) needs_cut_off: bool,
     /// Whether the run sent a request to a different server than the adapter would have chosen.
     pub(crate) has_redirected: bool,
+    /// Whether a fault struck while a setup client ran, so that the setup may be incomplete or done twice.
+    pub(crate) has_disturbed_setup: bool,
     /// The actions that the run repeated without knowing whether they are repeatable.
     pub(crate) repeated: Vec<String>,
     /// Whether the run is a rehearsal. A story that scripts its own faults ignores the request for one.

@@ -115,9 +115,14 @@ mod tests {
     use super::*;
 
     fn sample(aborts: u64, refusals: u64) -> LoadSample {
-        let mut errors = ErrorCounts::default();
-        errors.add(QuotedError { subject: "", text: &format!("{aborts} was aborted"), count: aborts });
-        errors.add(QuotedError { subject: "", text: "refused", count: refusals });
+        let (mut errors, source) = (ErrorCounts::default(), crate::outcome::ErrorSource::Program);
+        errors.add(QuotedError {
+            subject: "",
+            text: &format!("{aborts} was aborted"),
+            count: aborts,
+            source,
+        });
+        errors.add(QuotedError { subject: "", text: "refused", count: refusals, source });
         let class = RequestClass::LargeValue;
         LoadSample { class, clients: 3, earlier: 0, requests: 300, failures: aborts + refusals, errors }
     }

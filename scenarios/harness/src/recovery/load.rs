@@ -43,7 +43,12 @@ impl Availability {
             sample.requests += 1;
             sample.failures += u64::from(has_failed);
             if let Some(text) = operation.error.as_ref().filter(|_| has_failed) {
-                sample.errors.add(QuotedError { subject: "", text, count: 1 });
+                sample.errors.add(QuotedError {
+                    subject: "",
+                    text,
+                    count: 1,
+                    source: operation.error_source,
+                });
             }
         }
         if has_failed

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use super::RunRequest;
 use crate::outcome::{
     Baseline, Confidence, Examination, Experiment, Failure, FailureSignature, LoadSample, RoleCounts,
-    RunPass, RunResult, StoryKind, Verdict,
+    RunPass, RunResult, Verdict,
 };
 use crate::story::Story;
 use crate::weather::conditions::{Condition, Dimension};
@@ -25,6 +25,8 @@ use crate::weather::conditions::{Condition, Dimension};
 pub(crate) const REHEARSAL_SEED: u64 = 1;
 
 const NO_BASELINE: &str = "some requests fail after the faults, and the rehearsal did not show whether they should work; `rehearse` says why";
+
+const UNREPEATABLE_SETUP: &str = "faults during the setup were not tested, because it cannot be repeated";
 
 const MAX_CACHED: usize = 1000;
 
@@ -70,16 +72,17 @@ impl RehearsalCache {
             request.rules.settings.kept.insert(Dimension::Start.setting(), start.name().into());
             request
         };
-        let run = self.run_passes(request, perform);
-        let has_early_faults = run
-            .conditions
-            .get(Dimension::Start.name())
-            .is_some_and(|name| name == Condition::FormingCluster.name());
+        let mut has_disturbed_setup = false;
+        let run = self.run_passes(request, &mut |request| {
+            let run = perform(request);
+            has_disturbed_setup |= run.examination.has_disturbed_setup;
+            run
+        });
         let is_of_server = |failure: &Failure| {
             use FailureSignature::{Assertion, Exit, Sanitizer, Signal};
             matches!(failure.identity, Exit { .. } | Signal { .. } | Sanitizer { .. } | Assertion { .. })
         };
-        if !has_early_faults || run.profile != StoryKind::StoryFile || run.verdict == Verdict::Holds {
+        if !has_disturbed_setup || run.verdict == Verdict::Holds {
             return run;
         }
         let repeated = rehearsal(request, &run.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
@@ -91,6 +94,7 @@ impl RehearsalCache {
         }
         let mut again = self.run_passes(&with_start(request.clone(), Condition::FormedCluster), perform);
         again.costs.add(&run.costs);
+        again.tested.notes.insert(UNREPEATABLE_SETUP.to_owned(), 1);
         again
     }
 

@@ -76,7 +76,7 @@ impl Client {
         };
         loop {
             let pause = due.saturating_sub(now());
-            context.clients.postpone_timeouts(pause);
+            context.clients.note_pause(pause);
             time::sleep(pause).await;
             idle.await_end().await;
             if now() >= due {
@@ -178,7 +178,6 @@ impl Stage {
     /// ```
     #[track_caller]
     pub fn clients(&self, count: u64, steps: u64, work: impl AsyncFn(Client) + 'static) -> Vec<NodeId> {
-        self.context.faults.note_paced_clients();
         let work = Rc::new(work);
         let mut nodes = Vec::new();
         for _ in 0..count {
@@ -191,6 +190,7 @@ impl Stage {
                 }
             }));
         }
+        self.context.faults.add_paced_clients(nodes.iter().copied());
         nodes
     }
 
@@ -208,7 +208,7 @@ impl Stage {
             Step { number, unique: format!("{name}.{number}"), pause, share }
         };
         let kept: Vec<Step> = self.each(&name, (0..steps).map(step)).collect();
-        let began = self.context.faults.idle_periods().busy_time(self.world());
+        let began = self.context.faults.busy_time();
         Ok(Client {
             stage: self.clone(),
             name,

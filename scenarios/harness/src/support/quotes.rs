@@ -63,6 +63,13 @@ pub(crate) struct RankedError<'a> {
     pub(crate) is_of_simulator: bool,
 }
 
+impl QuotedError<'_> {
+    /// Returns whether the texts differ only in numbers.
+    pub(crate) fn is_like(self, other: QuotedError<'_>) -> bool {
+        are_alike(self.text, other.text)
+    }
+}
+
 /// Returns whether two texts differ only in numbers.
 fn are_alike(one: &str, other: &str) -> bool {
     words(one).eq(words(other))

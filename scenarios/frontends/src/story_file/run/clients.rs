@@ -98,8 +98,17 @@ impl Client {
             {
                 return;
             }
-            // A client on a server shares its disk.
-            end.is_supervised |= server.is_some_and(|server| run.stage.context().faults.is_repaired(server));
+            // A client on a server shares its disk, so it may fail while that does.
+            let context = run.stage.context();
+            if !succeeded.get()
+                && end.exit != Exit::Stopped
+                && server.is_some_and(|it| context.faults.has_failing_disk(it))
+            {
+                end.is_supervised = true;
+                context
+                    .evidence
+                    .note(format!("{} failed during a fault of its server's disk", member.host.group));
+            }
             run.diagnosis.identify_stop(&mut end);
             stopped.set(end.exit == Exit::Stopped);
             log.ended(ProcessEnd { output: end.output + run.output.advice(), ..end });

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use futures::FutureExt;
 use futures::future::join_all;
 use stormglass_harness::Weather;
 use stormglass_harness::internal::SeedCondition;
@@ -47,7 +48,10 @@ impl Run {
         let (faults, early) = (&self.stage.context().faults, self.early_faults(nodes));
         if let Some(early) = early.as_ref().filter(|_| can_repeat_first_start(self.setup)) {
             let ready = timeout(self.setup.deadline, join_all(servers.iter().map(|server| server.ready())));
-            _ = faults.strike_during(ready, early.weather, &early.servers).await;
+            // No node is ready yet, so none is awaited after its fault.
+            faults
+                .strike_during(ready.map(drop).boxed_local(), early.weather, &early.servers, async |_| ())
+                .await;
         }
         self.phases.wait_until_ready(servers, READY).await;
         self.wait_for_announcement(&self.setup.nodes).await;
@@ -57,9 +61,7 @@ impl Run {
                 continue;
             }
             for _ in 0..1 + u8::from(self.stage.context().conditions.repeats_setup()) {
-                let clients: Vec<_> =
-                    table.iter().map(|client| Client::start(self, client, nodes, None)).collect();
-                self.phases.setup_finishes(&clients::started(&clients)).await;
+                self.set_up(table, nodes).await;
             }
         }
     }
@@ -72,8 +74,15 @@ impl Run {
         self.stage.context().faults.draws_early_faults(weather).then_some(early)
     }
 
-    /// Runs the clients of one table during faults, and those that fail once more without. If that fails too, the run
-    /// is inconclusive, and the harness repeats the seed without early faults.
+    /// Runs the setup clients of one table.
+    async fn set_up(self: &Rc<Self>, table: &[&'static Member], nodes: &[Rc<Node>]) {
+        self.take_output(table);
+        let clients: Vec<_> = table.iter().map(|client| Client::start(self, client, nodes, None)).collect();
+        self.phases.setup_finishes(&clients::started(&clients)).await;
+    }
+
+    /// Runs the setup clients of one table during faults, and then once more without: even one that exits with 0 may
+    /// have ignored an error. If they fail both times, the harness repeats the seed without early faults.
     async fn set_up_despite_faults(
         self: &Rc<Self>,
         table: &[&'static Member],
@@ -81,24 +90,40 @@ impl Run {
         servers: &[Rc<dyn Server>],
         early: &EarlyFaults,
     ) {
-        let attempt = self.attempt_setup(table, nodes);
-        let failed = self.stage.context().faults.strike_during(attempt, early.weather, &early.servers).await;
-        self.phases.wait_until_ready(servers, READY).await;
-        if !self.attempt_setup(&failed, nodes).await.is_empty() {
+        let (context, mut has_succeeded) = (self.stage.context(), false);
+        let attempt = async { has_succeeded = self.attempt_setup(table, nodes).await }.boxed_local();
+        let recover = async |_| self.phases.wait_until_ready(servers, READY).await;
+        if !context.faults.strike_during(attempt, early.weather, &early.servers, recover).await {
+            // Without a fault, only an ordinary run reports why the setup fails.
+            if !has_succeeded {
+                self.set_up(table, nodes).await;
+            }
+            return;
+        }
+        context.evidence.note_disturbed_setup();
+        let first_output = self.take_output(table);
+        if self.attempt_setup(table, nodes).await {
+            return;
+        }
+        if !has_succeeded {
             self.stage.inconclusive("faults have interrupted a setup that cannot be repeated").await;
         }
+        self.outputs.borrow_mut().insert(&table[0].host.group, first_output);
     }
 
-    /// Runs setup clients that may fail, and returns those that have.
-    async fn attempt_setup(
-        self: &Rc<Self>,
-        table: &[&'static Member],
-        nodes: &[Rc<Node>],
-    ) -> Vec<&'static Member> {
+    /// Runs setup clients that may fail, and returns whether all have succeeded.
+    async fn attempt_setup(self: &Rc<Self>, table: &[&'static Member], nodes: &[Rc<Node>]) -> bool {
         let clients: Vec<_> = table.iter().map(|client| Client::start_attempt(self, client, nodes)).collect();
         _ = timeout(self.setup.deadline, join_all(clients.iter().map(|client| client.started.end.clone())))
             .await;
-        clients.iter().for_each(|client| client.stop(self.world));
-        clients.iter().filter(|client| !client.has_succeeded.get()).map(|client| client.member).collect()
+        for client in &clients {
+            client.stop(self.world);
+        }
+        clients.iter().all(|client| client.has_succeeded.get())
+    }
+
+    /// Removes what an earlier run of a table has printed for `stdin-from`.
+    fn take_output(&self, table: &[&'static Member]) -> Vec<u8> {
+        self.outputs.borrow_mut().remove(table[0].host.group.as_str()).unwrap_or_default()
     }
 }

@@ -150,10 +150,11 @@ impl Started {
         if run.setup.application.is_empty() {
             return run.stage.storm(weather, &servers, &hosts).await;
         }
-        let planned_end = run.world.now() + storm.lasts - from;
+        let faults = &run.stage.context().faults;
+        let planned_end = faults.busy_time() + storm.lasts - from;
         let dependencies = &self.dependencies(&servers);
-        run.stage.context().faults.storm_of_application(weather, &servers, &hosts, dependencies).await;
-        self.overtime.set(run.world.now().saturating_sub(planned_end));
+        faults.storm_of_application(weather, &servers, &hosts, dependencies).await;
+        self.overtime.set(faults.busy_time().saturating_sub(planned_end));
     }
 
     /// Returns the servers that `application` does not name. A node without an open port is taken

@@ -43,8 +43,8 @@ impl Run {
         lasts: Duration,
         storm_from: impl AsyncFn(Duration),
     ) {
-        let began = self.world.now();
-        let elapsed = || self.world.now() - began;
+        let began = self.stage.context().faults.busy_time();
+        let elapsed = || self.stage.context().faults.busy_time() - began;
         loop {
             if !self.is_quiet() {
                 let run = self.clone();

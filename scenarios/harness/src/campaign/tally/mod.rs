@@ -37,7 +37,9 @@ pub(crate) struct StoryTally {
     pub(crate) holds: u64,
     pub(crate) safety_violated: u64,
     pub(crate) liveness_violated: u64,
+    /// The runs that lacked the evidence for a pass, or reached a limit.
     pub(crate) undecided: u64,
+    /// The runs that the story itself gave up, because their faults exceeded what its system tolerates.
     #[serde(rename = "excused")]
     pub(crate) inconclusive: u64,
     /// The number of runs that Stormglass could not carry out, for example because of an internal error.
@@ -178,14 +180,14 @@ impl StoryTally {
         add(&mut self.schedules, &other.schedules);
         // After merging, a failure counts as known only if it was marked as known in every shard
         // where it occurred.
-        let rejected = self
+        let unknown = self
             .failure_reports()
             .chain(other.failure_reports())
             .filter(|it| it.known.is_none() && it.rejection.is_none());
-        let rejected = Vec::from_iter(rejected.map(|it| it.failure.identity.key()));
+        let unknown = Vec::from_iter(unknown.map(|it| it.failure.identity.key()));
         self.known.extend(other.known.clone());
         self.known_rates.extend(other.known_rates.clone());
-        self.known.retain(|key, _| !rejected.contains(key));
+        self.known.retain(|key, _| !unknown.contains(key));
         for (key, failure) in &other.failures {
             self.failures
                 .entry(key.clone())

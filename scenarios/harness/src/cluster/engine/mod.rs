@@ -159,8 +159,10 @@ impl Phases {
             let server = servers.iter().find(|server| server.id() == node).cloned();
             Box::pin(async move { _ = join_all(server.iter().map(|server| server.ready())).await })
         }));
-        if participants.driver.is_some() && !self.plan.weights.is_steady {
-            self.faults.note_paced_clients();
+        if !self.plan.weights.is_steady
+            && participants.clients.iter().all(|it| it.work == OpSource::Generated)
+        {
+            self.faults.add_paced_clients(participants.clients.iter().map(|client| client.host));
         }
         self.meter.servers.replace(participants.server_nodes().collect());
         self.prepare_baseline(participants, front_end);

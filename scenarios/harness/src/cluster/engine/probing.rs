@@ -1,5 +1,16 @@
 //! The step of a cluster test that probes its clients and servers, and reports what worked without faults but no longer
 //! does. [`recovery`](crate::recovery) has the rule.
+//!
+//! What worked before is the *baseline*. Where it comes from depends on the run's pass (see `run/passes.rs`):
+//!
+//! | pass | baseline | if something does not work |
+//! | --- | --- | --- |
+//! | `First` | the *survey*, a request to each server before the storm, if the front end makes one | the rehearsal decides later |
+//! | `Second` | the rehearsal | the run waits for it, and then reports an outage |
+//! | `Only` | what worked just before the first fault | the same |
+//!
+//! A probe may be *redirected* to another server than its adapter would choose. `ProbeLog` says whether it becomes a part
+//! of the checked history.
 
 use std::time::Duration;
 
@@ -93,6 +104,7 @@ impl Phases {
         front_end: &dyn ClusterFrontEnd,
         keep: ProbeLog,
     ) -> bool {
+        // An outage is less certain if members may have left on purpose, or a failed disk explains refused writes.
         let are_actions_harmless = matches!(&self.pass, RunPass::Second(it) if it.survives_actions);
         let may_have_shrunk = front_end.may_change_members()
             || !are_actions_harmless && self.faults.actions().may_have_removed_member;

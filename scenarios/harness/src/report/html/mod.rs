@@ -129,6 +129,7 @@ struct EmbeddedJson<'a> {
     /// The failed check, and what the story claims.
     violated: Option<&'a str>,
     claim: Option<&'a str>,
+    /// The line below the headline, which identifies the run.
     about: String,
     /// What the run needs to fail, after `shrink`.
     summary: Option<&'a str>,
@@ -144,9 +145,12 @@ struct EmbeddedJson<'a> {
     untimed: bool,
     /// Whether the second run is hidden at first.
     hides_other: bool,
+    /// From `explain`: how likely the failure was at each point of the run, and the step that made it likely.
     curve: &'a [FailureEstimate],
     decision: Option<&'a DecisiveStep>,
+    /// The failed run, and the one with which it is compared.
     runs: Vec<RunData>,
+    /// The view of a run of executables: a row, or *lane*, for each node, with its faults and logs.
     cluster: Option<ClusterView>,
     /// The lanes of a run that has operations but no `cluster`.
     timeline: Option<ClusterView>,

@@ -38,7 +38,7 @@ pub(super) enum TestResult {
     Fails(Box<FailedRun>),
 }
 
-/// Runs a story until it fails.
+/// Runs a story until it fails: its saved findings, its rehearsal, its seeds, and then runs similar to the findings.
 pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, CommandError> {
     let began = Stopwatch::start();
     let mut pool = settings.limits.pool(cores());
@@ -87,9 +87,10 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     // After a code change, a saved finding gives a different run, which may miss a bug that is still there.
     // So similar runs are tried too.
     for CorpusFinding { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
-        // How often similar runs failed before the change. With `None`, this rate decides how many must pass now.
-        let baseline = Attachments::read(path).reproduction;
-        let answer = verify(finding, &baseline, None, &mut pool, SEARCH_TIME, &|text| progress.note(text))?;
+        // The rate at which similar runs failed before the change decides how many must pass now.
+        let (earlier_rate, fixed_tries) = (Attachments::read(path).reproduction, None);
+        let answer =
+            verify(finding, &earlier_rate, fixed_tries, &mut pool, SEARCH_TIME, &|text| progress.note(text))?;
         match &answer {
             FixStatus::NotSeen { .. } => println!("{}: {answer}", path.display()),
             FixStatus::Undecided { .. } => print_note(format!(

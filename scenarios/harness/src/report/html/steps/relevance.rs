@@ -1,4 +1,8 @@
 //! Raises the score of the steps that are related to the failure, so that a report shows them first.
+//!
+//! Only the order of the scores matters. A routine step has at most 0.3. Each rule adds a weight that is larger the more
+//! directly it ties a step to the failure, from 2 for being recent to 8 for destroying a file that was then read. The
+//! weight fades with the step's rank. A step's `look` is its kind, and `said` is the content of its messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -57,6 +57,8 @@ struct TrackerState {
     steps_removed_since: Option<Duration>,
     /// The time from which timeouts count: when an unfair schedule was replaced, or a deliberate pause ends.
     fair_from: Duration,
+    /// The end of the latest pause between two steps of a client.
+    paused_until: Duration,
     longest_wait: Option<Duration>,
 }
 

@@ -49,6 +49,12 @@ impl ClientTracker {
         state.fair_from = state.fair_from.max(self.world.now() + pause);
     }
 
+    /// Restarts the timeout of a wait for the clients after this pause of one of them.
+    pub(crate) fn note_pause(&self, pause: Duration) {
+        let state = &mut *self.state.borrow_mut();
+        state.paused_until = state.paused_until.max(self.world.now() + pause);
+    }
+
     pub(crate) async fn await_all(&self, within: Duration) {
         self.wait_for(within, "every client finishes", WaitGoal::Clients, &|| self.unfinished(), &Vec::new)
             .await;
@@ -77,7 +83,11 @@ impl ClientTracker {
     ) {
         let start = self.world.now();
         // The timeout restarts when the schedule becomes fair, which a concurrent wait may also cause.
-        let waited = || self.world.now().saturating_sub(start.max(self.state.borrow().fair_from));
+        let waited = || {
+            let state = self.state.borrow();
+            let paused_until = if let WaitGoal::Clients = goal { state.paused_until } else { start };
+            self.world.now().saturating_sub(start.max(state.fair_from).max(paused_until))
+        };
         while !self.has_reached(goal) {
             // At the timeout, an unfair schedule is replaced and the wait continues. Under a fair one, the run ends.
             if waited() >= within && !self.use_fair_schedule() {

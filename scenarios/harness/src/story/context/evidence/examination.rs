@@ -93,6 +93,11 @@ impl RunEvidence {
         self.examination().repeated.extend(names);
     }
 
+    /// Notes that a fault struck while a setup client ran.
+    pub fn note_disturbed_setup(&self) {
+        self.examination().has_disturbed_setup = true;
+    }
+
     /// Notes that a request went to another server than its adapter would choose.
     pub(crate) fn note_redirection(&self) {
         self.examination().has_redirected = true;

@@ -1,11 +1,11 @@
 //! Injects faults while a cluster forms. They come before the storm, one at a time, and have no script.
 
-use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{Either, select};
+use futures::FutureExt;
+use futures::future::{LocalBoxFuture, join};
 use stormglass_sim::NodeId;
-use stormglass_sim::time::sleep;
+use stormglass_sim::time::timeout;
 
 use super::FaultControl;
 use crate::story::context::ConditionInputs;
@@ -40,35 +40,38 @@ impl FaultControl {
         self.conditions.draw(Dimension::Start, ConditionInputs::default()) == Condition::FormingCluster
     }
 
-    /// Injects faults until `step` of the cluster's start ends. Returns when the last of them has ended too.
-    pub async fn strike_during<T>(
+    /// Injects faults until `step` of the cluster's start ends, and returns whether any has struck. After each,
+    /// `recover` waits for its server, so that at most one is down at a time.
+    pub async fn strike_during(
         &self,
-        step: impl Future<Output = T>,
+        step: LocalBoxFuture<'_, ()>,
         weather: Weather,
         servers: &[NodeId],
-    ) -> T {
+        recover: impl AsyncFn(NodeId),
+    ) -> bool {
         let kinds = weather.in_edition(self.setup.story.edition).allowed(KINDS);
         let rng = &mut SmallRng(RandomStream::Weather("forming").open(self.world).next_u64());
         // Some seeds strike in the first milliseconds, and others spread their faults over seconds.
         let max_gap = rng.duration(MAX_GAP, 4);
-        let mut step = pin!(step);
-        for _ in 0..MAX_FAULTS {
-            if let Either::Left((value, _)) = select(&mut step, pin!(sleep(rng.duration(max_gap, 3)))).await {
-                return value;
+        let step = step.shared();
+        let mut has_struck = false;
+        let faults = async {
+            for _ in 0..MAX_FAULTS {
+                let has_ended = timeout(rng.duration(max_gap, 3), step.clone()).await.is_ok();
+                let lasts = rng.duration(MAX_DURATION, 6);
+                let Some((kind, server)) = rng.pick(&kinds).zip(rng.pick(servers)).filter(|_| !has_ended)
+                else {
+                    return;
+                };
+                if self.world.is_up(server) && happens(self.world, kind.name()) {
+                    has_struck = true;
+                    let strike = Strike::new(kind, Duration::ZERO, lasts, [Target::Node(server)]);
+                    self.strike_now(vec![strike], servers).await;
+                    recover(server).await;
+                }
             }
-            let lasts = rng.duration(MAX_DURATION, 6);
-            let Some((kind, server)) = rng.pick(&kinds).zip(rng.pick(servers)) else { break };
-            if !self.world.is_up(server) || !happens(self.world, kind.name()) {
-                continue;
-            }
-            let strike = Strike::new(kind, Duration::ZERO, lasts, [Target::Node(server)]);
-            if let Either::Left((value, fault)) =
-                select(&mut step, pin!(self.strike_now(vec![strike], servers))).await
-            {
-                fault.await;
-                return value;
-            }
-        }
-        step.await
+        };
+        join(step.clone(), faults).await;
+        has_struck
     }
 }

@@ -41,7 +41,8 @@ pub struct FaultControl {
     /// The length of the storm of random faults that runs now, without its idle periods.
     storm_length: Cell<Option<Duration>>,
     storm_ended_at: Cell<Option<Duration>>,
-    has_paced_clients: Cell<bool>,
+    /// The clients that rest during idle periods.
+    paced_clients: RefCell<Vec<NodeId>>,
     disturbance: Cell<disturbance::Disturbance>,
 }
 
@@ -63,7 +64,7 @@ impl FaultControl {
             storm: Rc::new(RefCell::new(StormState::new(has_operator))),
             storm_length: Cell::default(),
             storm_ended_at: Cell::default(),
-            has_paced_clients: Cell::default(),
+            paced_clients: RefCell::default(),
             disturbance: Cell::default(),
         }
     }
@@ -76,6 +77,11 @@ impl FaultControl {
     /// Returns whether clients abandon some of their calls now.
     pub(crate) fn abandons_calls(&self) -> bool {
         self.storm_length.get().is_some() && self.conditions.has(Condition::AbandonedCalls)
+    }
+
+    /// Returns whether an operation of a node's disk has failed, and that fault is still active.
+    pub fn has_failing_disk(&self, node: NodeId) -> bool {
+        self.is_repaired(node) && self.fault_of(node).is_some_and(Kind::fails_disk)
     }
 
     /// Returns whether a node is restarted if it exits now, because its disk has failed.

@@ -109,7 +109,7 @@ impl FaultControl {
         if *has_workload {
             self.conditions.draw(Dimension::Cancellation, inputs);
         }
-        if !(weather.may_stretch && self.has_paced_clients.get())
+        if !(weather.may_stretch && self.are_clients_paced(&topology.clients))
             && self.conditions.chosen(Dimension::TimeScale).is_none()
         {
             return None;

@@ -6,6 +6,7 @@ use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::FaultControl;
@@ -46,9 +47,22 @@ impl FaultControl {
         self.storm.borrow().idle.clone()
     }
 
-    /// Notes that some clients obey the idle periods, without which a storm is not stretched.
-    pub(crate) fn note_paced_clients(&self) {
-        self.has_paced_clients.set(true);
+    /// Returns the virtual time without the idle periods.
+    pub fn busy_time(&self) -> Duration {
+        self.idle_periods().busy_time(self.world)
+    }
+
+    /// Notes that these clients rest during idle periods.
+    pub(crate) fn add_paced_clients(&self, clients: impl IntoIterator<Item = NodeId>) {
+        self.paced_clients.borrow_mut().extend(clients);
+    }
+
+    /// Returns whether the storm has clients, and all of them rest during idle periods. One with its own pace would see
+    /// outages of minutes, and might give up.
+    pub(super) fn are_clients_paced(&self, of_storm: &[NodeId]) -> bool {
+        let paced = self.paced_clients.borrow();
+        !paced.is_empty()
+            && self.clients.client_nodes().chain(of_storm.iter().copied()).all(|node| paced.contains(&node))
     }
 
     /// Keeps the clients idle for a moment, and returns the events of an idle second.
