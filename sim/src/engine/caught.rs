@@ -37,7 +37,7 @@ pub(crate) struct Caught {
     pub(crate) panics: Vec<CaughtPanic>,
     /// Whether a node may panic after a disk error, as it may exit.
     pub(crate) allows_disk_errors: bool,
-    /// The panics that a disk error has excused.
+    /// The panics that are tolerated because of a disk error.
     pub(crate) excused: Vec<CaughtPanic>,
 }
 

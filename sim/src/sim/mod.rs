@@ -141,7 +141,7 @@ impl Sim {
         with_world(|world| world.caught.allows_disk_errors = true);
     }
 
-    /// Returns the panics that disk errors have excused, up to a fixed limit.
+    /// Returns the panics that are tolerated because of disk errors, up to a fixed limit.
     #[doc(hidden)]
     pub fn excused_panics(&self) -> Vec<CaughtPanic> {
         with_world(|world| world.caught.excused.clone())

@@ -39,7 +39,7 @@ impl RunContext {
         self.evidence.set_final_state(rules.edition.fails_on_errors, nodes, panics, awaits_answer);
     }
 
-    /// Describes the panics that disk errors have excused. Call this before the world is dropped.
+    /// Describes the panics that are tolerated because of disk errors. Call this before the world is dropped.
     pub(crate) fn describe_excused_panics(&self, panics: Vec<CaughtPanic>) -> Vec<String> {
         let describe = |CaughtPanic { node, message, .. }| {
             format!("{} panicked after an injected disk error: {message:.200}", self.world.name(node))
