@@ -52,8 +52,8 @@ struct Store {
 impl Store {
     async fn serve(self: Rc<Self>, stage: Stage) {
         let has = |bug| stage.bug() == Some(bug);
-        // The recovery skips the oldest journal if there are more than four of 64 puts each.
-        if self.puts.take() > 4 * 64 && has("skips-a-journal") {
+        // The recovery skips the oldest journal if there are more than four of 100 puts each.
+        if self.puts.take() > 4 * 100 && has("skips-a-journal") {
             self.map.take();
         }
         if !self.is_formatted.get() {

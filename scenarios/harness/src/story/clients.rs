@@ -32,7 +32,6 @@ pub struct Client {
     step_count: u64,
     /// When it was started, in the time without idle periods.
     began: Duration,
-    step_began: Option<Duration>,
 }
 
 impl fmt::Debug for Client {
@@ -47,8 +46,6 @@ pub struct Step {
     number: u64,
     unique: String,
     pause: Duration,
-    /// The pause as a share of the client's longest one.
-    share: f64,
 }
 
 impl Client {
@@ -70,7 +67,7 @@ impl Client {
         let idle = context.faults.idle_periods();
         let now = || idle.busy_time(self.stage.world());
         let due = match context.conditions.draw(Dimension::Load, ConditionInputs::default()) {
-            Condition::Lockstep => self.lockstep_time(&step, now()),
+            Condition::Lockstep => self.lockstep_time(&step),
             Condition::DenseLoad => now() + step.pause / DENSE,
             _ => now() + step.pause,
         };
@@ -80,21 +77,16 @@ impl Client {
             time::sleep(pause).await;
             idle.await_end().await;
             if now() >= due {
-                self.step_began = Some(now());
                 return Some(step);
             }
         }
     }
 
-    /// Returns when a client begins this step in lockstep. The steps are spread over the storm, and a late client
-    /// catches up. In every other step, it lags by a part of the time that its latest one took, so that the clients
-    /// also meet in different phases of their protocol.
-    fn lockstep_time(&self, step: &Step, now: Duration) -> Duration {
+    /// Returns when all clients begin this step. The steps are spread over the storm, and a late client catches up.
+    fn lockstep_time(&self, step: &Step) -> Duration {
         let storm = self.stage.context().faults.storm_length().unwrap_or(DEFAULT_STORM);
         let interval = storm.div_f64(self.step_count as f64).min(MAX_INTERVAL);
-        let took = self.step_began.map_or(Duration::ZERO, |began| (now - began).min(interval / 2));
-        let lag = if step.number.is_multiple_of(2) { Duration::ZERO } else { took.mul_f64(step.share) };
-        self.began + interval.mul_f64(step.number as f64 + 1.0) + lag
+        self.began + interval.mul_f64(step.number as f64 + 1.0)
     }
 }
 
@@ -202,20 +194,13 @@ impl Stage {
         }
         let pauses = self.world().stream(&format!("pauses/{name}"));
         let longest = pauses.log_uniform(LONGEST_PAUSE.start, LONGEST_PAUSE.end) as u64;
-        let step = |number| {
-            let millis = pauses.below(longest);
-            let (pause, share) = (Duration::from_millis(millis), millis as f64 / longest as f64);
-            Step { number, unique: format!("{name}.{number}"), pause, share }
+        let step = |number| Step {
+            number,
+            unique: format!("{name}.{number}"),
+            pause: Duration::from_millis(pauses.below(longest)),
         };
         let kept: Vec<Step> = self.each(&name, (0..steps).map(step)).collect();
         let began = self.context.faults.busy_time();
-        Ok(Client {
-            stage: self.clone(),
-            name,
-            steps: kept.into_iter(),
-            step_count: steps,
-            began,
-            step_began: None,
-        })
+        Ok(Client { stage: self.clone(), name, steps: kept.into_iter(), step_count: steps, began })
     }
 }
