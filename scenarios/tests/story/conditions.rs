@@ -162,7 +162,7 @@ async fn heartbeats(stage: Stage) {
 #[test]
 fn a_server_with_fast_heartbeats_is_rarely_idle_for_long() {
     let scales = campaign("heartbeats", &[])["tested"]["exercised"]["conditions"]["time-scale"].take();
-    assert!(scales["100"].is_null() && scales["1"]["runs"].as_u64() >= Some(20), "{scales}");
+    assert!(scales["100"].is_null() && scales["1"]["runs"].as_u64() >= Some(18), "{scales}");
 }
 
 /// With the bug, two clients must not begin the same late step within 20 ms.
@@ -215,6 +215,8 @@ async fn datagrams(stage: Stage) {
 fn a_lossy_network_loses_messages_throughout_the_storm() {
     let tally = campaign("datagrams", &["--bug=gives-up", "--setting=conditions.network=lossy"]);
     assert!(tally["safety_violated"].as_u64() >= Some(15), "{tally}");
+    // One or two faults of single messages would be no storm.
+    assert!(tally["tested"]["exercised"]["conditions"]["fault-pace"].is_null(), "{tally}");
 }
 
 /// With the bug, a put marks its key as busy across an await, and a cancelled one leaves the mark.

@@ -306,7 +306,7 @@ pub(super) mod tests {
     fn a_page_names_events_that_never_occurred() {
         let page = markdown(&result(), usize::MAX);
         assert!(page.contains("| kv/x | a \\| retry | 0 | **never** |"), "{page}");
-        assert!(page.contains("\n- assertion a line (mine::server)\n"), "{page}");
+        assert!(page.contains("\n- reaching \"a line (mine::server)\"\n"), "{page}");
         assert!(page.contains("## kv/x: `violated: x < 1 & stays`\n"), "{page}");
     }
 }

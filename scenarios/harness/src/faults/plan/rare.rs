@@ -5,7 +5,7 @@ use super::timeline::{TimedFault, Timeline};
 use super::{PlanInputs, StormPlan, StormTimes, administration, pick_kind};
 use crate::faults::step::{Fault, FaultTargets, ServerOrder};
 use crate::support::{RandomStream, SmallRng};
-use crate::weather::{FaultPlan, Kind, draw_duration};
+use crate::weather::{FaultPlan, Kind, Weather, draw_duration};
 
 /// The faults that such a storm prefers. Repeating a kind makes it more likely.
 const KINDS: &[Kind] = {
@@ -14,6 +14,11 @@ const KINDS: &[Kind] = {
 };
 
 impl StormPlan {
+    /// Returns whether a weather has faults of which one or two make a storm, unlike the loss of single messages.
+    pub(crate) fn allows_rare_faults(weather: &Weather) -> bool {
+        !weather.allowed(KINDS).is_empty()
+    }
+
     pub(crate) fn with_rare_faults(context: &PlanInputs<'_>) -> Self {
         let PlanInputs { world, weather, topology, .. } = context;
         let rng = &mut SmallRng(RandomStream::Weather("strategy").open(*world).next_u64());
@@ -24,7 +29,7 @@ impl StormPlan {
         // The first fault is one that the servers are sure to notice.
         let first = rng.pick(&weather.allowed(KINDS));
         let second = if rng.percent(50) { pick_kind(weather, rng, KINDS) } else { None };
-        for kind in first.or_else(|| pick_kind(weather, rng, KINDS)).into_iter().chain(second) {
+        for kind in first.into_iter().chain(second) {
             // A fault of the disk must last until the server uses it.
             let lasts =
                 if kind.restarts() { rng.duration(storm / 20, 5) } else { rng.duration(storm / 8, 2) };

@@ -94,7 +94,10 @@ impl FaultControl {
         let inputs = ConditionInputs { has_single_server: topology.servers.len() == 1, excluded: None };
         // An application has strategies of its own, which decide about the pace and the network.
         if dependencies.is_empty() {
-            if !weather.every_kind && !weather.may_outlast_clients && !self.setup.options.strategy.is_chosen()
+            if StormPlan::allows_rare_faults(weather)
+                && !weather.every_kind
+                && !weather.may_outlast_clients
+                && !self.setup.options.strategy.is_chosen()
             {
                 self.conditions.draw(Dimension::FaultPace, inputs);
             }

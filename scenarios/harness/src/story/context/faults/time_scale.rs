@@ -22,7 +22,8 @@ const BUSY: Duration = Duration::from_secs(1);
 const SETTLE: Duration = Duration::from_millis(250);
 
 /// The events that the idle periods of a stretched storm may add on average: those of this many busy seconds, which is
-/// about half a seed, but at least `MIN_ALLOWANCE`.
+/// about half a seed, but at least `MIN_ALLOWANCE`. A single server gets twice as many, since its timers are all that
+/// it does by itself.
 const BUSY_SECONDS: u64 = 10;
 const MIN_ALLOWANCE: u64 = 15_000;
 
@@ -33,6 +34,7 @@ const MAX_EXCESS: u64 = 20;
 pub(super) struct WantedScale {
     scale: Condition,
     storm: Duration,
+    busy_seconds: u64,
     /// The events of an idle second, or `None` if the user has chosen the scale.
     price: Option<u64>,
 }
@@ -94,14 +96,15 @@ impl FaultControl {
         // The run has this scale only from its first idle period on.
         self.conditions.replace(Condition::UsualTime);
         let price = if is_chosen { None } else { Some(self.measure_idle_price().await) };
-        Some(WantedScale { scale, storm, price })
+        let busy_seconds = BUSY_SECONDS * if inputs.has_single_server { 2 } else { 1 };
+        Some(WantedScale { scale, storm, busy_seconds, price })
     }
 
     /// Returns the largest scale up to the wanted one that this seed can afford. A scale that exceeds the allowance
     /// becomes rarer in proportion, so that a long campaign still has some seeds with it.
     fn affordable_scale(&self, wanted: &WantedScale, busy_events: u64) -> Condition {
         let Some(price) = wanted.price else { return wanted.scale };
-        let allowance = MIN_ALLOWANCE.max(BUSY_SECONDS * busy_events);
+        let allowance = MIN_ALLOWANCE.max(wanted.busy_seconds * busy_events);
         let percentile = RandomStream::Weather("idle price").open(self.world).below(100);
         let most = (100 * allowance / (percentile + 1)).min(MAX_EXCESS * allowance);
         let is_affordable = |scale: &Condition| {
