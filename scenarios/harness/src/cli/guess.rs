@@ -57,17 +57,20 @@ pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> 
     if error.kind() != ErrorKind::UnknownArgument {
         return None;
     }
-    // The values of these options are positional. For any other option, look for a related command that has it, and
-    // then for a synonym.
+    // The values of these options are positional. For any other option, look for a synonym, and then for a related
+    // command that has it.
     if ["--story", "--system", "--finding", "--file"].contains(&&*unknown) {
         words.remove(words.iter().position(|word| *word == unknown)?);
+    } else if let Some(replaced) = synonyms::replace_option(root.find_subcommand(name)?, &unknown, &words) {
+        words = replaced;
     } else {
         let fits = |other: &&Command| arguments.iter().all(|word| accepts(other, word));
         let others = RELATED.iter().filter(|other| RELATED.contains(&&**name) && *other != name);
-        match others.filter_map(|other| root.find_subcommand(other)).find(fits) {
-            Some(other) => other.get_name().clone_into(&mut words[0]),
-            None => synonyms::replace_option(root.find_subcommand(name)?, &unknown, &mut words)?,
-        }
+        others
+            .filter_map(|other| root.find_subcommand(other))
+            .find(fits)?
+            .get_name()
+            .clone_into(&mut words[0]);
     }
     Some(format!("{} has no option {}{}", shell_word(name), shell_word(&unknown), suggestion(&words)))
 }

@@ -67,7 +67,8 @@ pub(super) fn command(root: &Command, theirs: &str) -> Option<&'static str> {
 }
 
 /// Replaces an unknown option among `words` by the one that `command` has for its purpose.
-pub(super) fn replace_option(command: &Command, unknown: &str, words: &mut Vec<String>) -> Option<()> {
+pub(super) fn replace_option(command: &Command, unknown: &str, words: &[String]) -> Option<Vec<String>> {
+    let mut words = words.to_vec();
     let option = |name: &str| command.get_arguments().find(|it| it.get_long() == Some(name));
     let at = words.iter().position(|word| word.split('=').next() == Some(unknown))?;
     if let Some(value) = words[at].split_once('=').map(|(_, value)| value.to_owned()) {
@@ -76,7 +77,7 @@ pub(super) fn replace_option(command: &Command, unknown: &str, words: &mut Vec<S
     let theirs = unknown.trim_start_matches('-').replace('_', "-");
     if !OUTPUT_OPTIONS.split(' ').any(|it| it == theirs) {
         words[at] = format!("--{}", ours(OPTIONS, &theirs).find(|name| option(name).is_some())?);
-        return Some(());
+        return Some(words);
     }
     let value = words.get(at + 1)?.clone();
     let extension = Path::new(&value).extension().and_then(|it| it.to_str());
@@ -97,5 +98,5 @@ pub(super) fn replace_option(command: &Command, unknown: &str, words: &mut Vec<S
     } else if extension.is_none() && value == name {
         words[at + 1] = option.get_value_names()?.first()?.to_string();
     }
-    Some(())
+    Some(words)
 }
