@@ -150,7 +150,8 @@ fn a_starter_passes_only_when_filled_in() {
         let folder = folder.path();
         let call = |line: &str| finish(command(folder, line).env("PATH", "/usr/bin:/bin"));
         call(&format!("init --language {language} --port 81 -- perl c.sh none")).code(0);
-        let without_faults = read(folder, "story.toml").split("[faults]").next().unwrap().to_owned();
+        let without_faults = read(folder, "story.toml").split("[faults]").next().unwrap().to_owned()
+            + "[faults]\nkinds = []\n";
         fs::write(folder.join("story.toml"), &without_faults).unwrap();
         call("run story.toml --seed 1").code(3).stdout(&format!("fill in submit() in {script}"));
 

@@ -55,6 +55,7 @@ const SET_UP: &str = "edition = 3
 [[node]]
 name = 'db'
 run = 'sh c.sh serve'
+ready = 'up'
 [[client]]
 name = 'create'
 phase = 'setup'
@@ -67,7 +68,7 @@ storm = '1s'
 
 fn faults_strike_during_the_setup() {
     let script = "case $1 in
-    serve) if [ -e begun ] && [ ! -e done ]; then echo 'fatal: half a schema' >&2; exit 1; fi; sleep 999 ;;
+    serve) if [ -e begun ] && [ ! -e done ]; then echo 'fatal: half a schema' >&2; exit 1; fi; echo up; sleep 999 ;;
     create) : >begun; sleep 1; : >done ;;
     esac";
     let Some(folder) = story(SET_UP, script) else { return };
@@ -77,7 +78,7 @@ fn faults_strike_during_the_setup() {
 }
 
 fn a_setup_that_cannot_be_repeated_gets_no_faults() {
-    let script = "case $1 in serve) sleep 999 ;; create) mkdir schema && sleep 1 ;; esac";
+    let script = "case $1 in serve) echo up; sleep 999 ;; create) mkdir schema && sleep 1 ;; esac";
     let Some(folder) = story(SET_UP, script) else { return };
     call(folder.path(), "fuzz s.toml --from 0 --seeds 12").code(0).stdout("ok. 12 passed, 0 failed");
 }
