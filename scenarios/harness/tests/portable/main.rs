@@ -39,7 +39,7 @@ impl Project {
     #[track_caller]
     fn run(&self, arguments: &[&str], code: i32) -> String {
         let mut command = Command::new(std::env::current_exe().expect("the test program"));
-        command.args(arguments).current_dir(self.0.path()).env("STORMGLASS_SEED", "1");
+        command.args(arguments).current_dir(self.0.path()).env("STORMGLASS_SEED", "2");
         let ran = command.output().expect("the test program starts");
         let output = String::from_utf8_lossy(&[ran.stdout, ran.stderr].concat()).into_owned();
         assert_eq!(ran.status.code(), Some(code), "{output}");

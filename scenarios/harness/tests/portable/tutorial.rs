@@ -18,7 +18,7 @@ fn the_bug_is_found_shrunk_and_replayed() {
     let output = project.test("tutorial::as_written::every_visitor_is_counted_once", FAILED);
     // The place has the same separators on all platforms, because it is part of the digest.
     let place = "docs/examples/turnstile_test.rs:";
-    assert_has(&output, &["seed 1: PANIC on c0", place, "shrunk to: one lost message", "report:  file:///"]);
+    assert_has(&output, &["seed 2: PANIC on c0", place, "shrunk to: one lost message", "report:  file:///"]);
 
     let [finding] = &project.corpus()[..] else { panic!("expected one finding: {output}") };
     let replayed = project.run(&["stormglass", "replay", finding], 1);
