@@ -30,7 +30,7 @@ impl Project {
         Project(tempfile::tempdir().expect("a temporary folder"))
     }
 
-    /// Runs one story from seed 1, checks the exit code, and returns the output.
+    /// Runs one story from seed 2, checks the exit code, and returns the output.
     #[track_caller]
     fn test(&self, story: &str, code: i32) -> String {
         self.run(&[story, "--exact", "--ignored"], code)

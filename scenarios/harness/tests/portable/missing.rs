@@ -63,7 +63,7 @@ fn check(story: &str, is_supported: bool, remedy: &str) {
     let output = project.test(story, if is_supported { 0 } else { FAILED });
     if !is_supported {
         assert_has(&output, &["the test could not run: ", remedy]);
-        assert!(!output.contains("seed 1") && project.corpus().is_empty(), "{output}");
+        assert!(!output.contains("seed 2") && project.corpus().is_empty(), "{output}");
     }
 }
 
