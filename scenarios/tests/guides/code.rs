@@ -194,6 +194,7 @@ mod from_turmoil {
         let world = stage.world();
         let server = world.node("server", serve);
         let client = world.node("client", std::future::pending::<()>);
+        stage.runs_indefinitely(client);
         world.partition(&[client], &[server]);
         assert!(!world.spawn_on(client, connects()).await.unwrap());
         world.heal();
