@@ -32,7 +32,7 @@ impl Rendered {
         }
     }
 
-    /// Returns the result as a case of JUnit. An undecided history fails, as an undecided story does.
+    /// Converts the result to a JUnit test case. A history without a verdict counts as a failed case.
     pub(super) fn into_case(self, took: Duration) -> TestCase {
         let case = TestCase { suite: "check".to_owned(), name: self.file, time: took, ..TestCase::default() };
         let problem =

@@ -135,7 +135,8 @@ impl Sim {
         with_world(|world| world.caught = Caught { are_findings, supervised, ..Caught::NONE });
     }
 
-    /// Lets a node panic after a disk error. If nothing catches the panic, the node stops. Call it after `watch_panics`.
+    /// Keeps a panic from failing the run if its node has had an injected disk error. An uncaught panic then only stops
+    /// that node. Call this after `watch_panics`.
     #[doc(hidden)]
     pub fn excuse_panics_after_disk_errors(&mut self) {
         with_world(|world| world.caught.allows_disk_errors = true);

@@ -2,7 +2,7 @@
 
 use super::text::{is_listed, is_number, words};
 
-/// A line that has only these words announces a stack trace, or its end.
+/// The vocabulary of the lines that begin or end a stack trace, such as "Obtained stack frames".
 const HEADING_WORDS: &str = "and back backtrace begin c call calls current end first follows frames full last most \
     native obtained of recent stack stacktrace start thread trace";
 

@@ -88,8 +88,8 @@ impl Described {
     }
 }
 
-/// Adds the place to each name that several functions of a file have, as closures and private overloads do. Coverage
-/// merges the functions of one name.
+/// Appends the source position to names that several functions of a file share, such as those of closures. Otherwise
+/// the coverage report would merge these functions into one.
 fn with_distinct_names(mut all: Vec<Described>) -> Vec<SourceFunction> {
     all.sort_by(|one, other| {
         one.function.file.cmp(&other.function.file).then_with(|| one.function.name.cmp(&other.function.name))

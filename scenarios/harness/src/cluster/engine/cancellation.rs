@@ -34,14 +34,14 @@ impl Cancellation {
         timeout: Duration,
         random: u64,
     ) -> OpEnding {
-        let (world, patience) =
-            (stage.world(), self.patience(stage, random).filter(|patience| *patience < timeout));
+        let (world, abandon_after) =
+            (stage.world(), self.abandonment_delay(stage, random).filter(|delay| *delay < timeout));
         let called_at = world.now();
-        let ending = call(patience.unwrap_or(timeout)).await;
+        let ending = call(abandon_after.unwrap_or(timeout)).await;
         let took = world.now() - called_at;
         if ending.is_answer() {
             self.latest = Some(took);
-        } else if ending == OpEnding::Unknown && patience.is_some_and(|patience| took >= patience) {
+        } else if ending == OpEnding::Unknown && abandon_after.is_some_and(|delay| took >= delay) {
             self.abandoned += 1;
             world.activity(|activity| activity.add_fault(FAULT));
             world.note(&format!("fault: {name} abandons its call after {}", span(took)));
@@ -49,7 +49,7 @@ impl Cancellation {
         ending
     }
 
-    fn patience(&self, stage: &Stage, random: u64) -> Option<Duration> {
+    fn abandonment_delay(&self, stage: &Stage, random: u64) -> Option<Duration> {
         let latest = self.latest.filter(|_| stage.context().faults.abandons_calls())?;
         let rng = &mut SmallRng(random.rotate_left(32));
         let is_impatient =

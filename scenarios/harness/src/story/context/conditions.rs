@@ -1,5 +1,5 @@
-//! Draws the conditions of a seed from the table in `weather/conditions.rs`. A dimension is drawn when a part of the
-//! run first asks for it, so one that cannot affect a test is neither reported nor counted.
+//! Draws the conditions of a seed from the table in `weather/conditions.rs`. Each dimension is drawn on first use.
+//! A test without network faults, for example, never draws `network`, so its results do not mention that dimension.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

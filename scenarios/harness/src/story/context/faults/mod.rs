@@ -38,7 +38,7 @@ pub struct FaultControl {
     clients: Rc<ClientTracker>,
     conditions: Rc<SeedConditions>,
     storm: Rc<RefCell<StormState>>,
-    /// The length of the storm of random faults that runs now, without its idle periods.
+    /// The longest planned duration of the current storm, before a time scale stretches it. `None` between storms.
     storm_length: Cell<Option<Duration>>,
     storm_ended_at: Cell<Option<Duration>>,
     /// The clients that rest during idle periods.
