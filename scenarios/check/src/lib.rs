@@ -170,10 +170,14 @@ impl Check {
             supervise(self.time, &check).map_err(|error| failed(&format!("cannot run: {error}")))?;
         *page = delivery.page;
         if self.html.is_some() && page.is_none() && delivery.shortage.is_some() {
-            print_note("there is no HTML report, because the check was stopped");
+            print_note(
+                "there is no HTML report, because the check was stopped\n  A check without --html needs less time and memory.",
+            );
         }
-        let stopped =
-            |shortage| Rendered::of(&delivery.partial.stopped(&name, self.spec.level(), shortage), self.json);
+        let stopped = |shortage| {
+            let result = delivery.partial.stopped(&name, self.spec.level(), shortage);
+            Rendered::of(&self.spec.with_workload(result), self.json)
+        };
         delivery.result.or_else(|| delivery.shortage.map(stopped)).ok_or_else(|| failed("has crashed"))
     }
 

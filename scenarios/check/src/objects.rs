@@ -38,6 +38,14 @@ const MEMORY: u64 = 1 << 30;
 /// A file of operations that was read.
 pub(super) type File<M> = Imported<Recorded<M>>;
 
+/// Tells the supervisor of a violation, which then counts even if its explanation is stopped.
+fn report_violation(model: &AnyModel, key: Option<String>) {
+    // A program that has failed seems to refuse every operation.
+    if !matches!(model, AnyModel::Program(program) if program.failure().is_some()) {
+        tell(&Message::Reached(Stage::Explaining { key }));
+    }
+}
+
 impl CheckSpec {
     /// Checks a history against the model of a data type, such as a register or a queue.
     pub(super) fn object(&self, source: Source<'_>, model: AnyModel) -> Result<FileResult, CheckError> {
@@ -111,11 +119,15 @@ impl CheckSpec {
             _ if !level.guarantees().is_empty() => sessions::check(&model, file, level, &imported),
             _ => self.linearizable(&model, source, &mut imported, refined, &size),
         };
+        let is_violation = result.outcome == Outcome::Checked(Verdict::Safety);
+        if is_violation {
+            report_violation(&model, result.key.clone());
+        }
         if let Some(operations) = &mut drawn {
             page::add_states(operations, &model, &imported, &result.order);
             operations.truncate(number);
         }
-        if result.outcome == Outcome::Checked(Verdict::Safety) {
+        if is_violation {
             self.explain(&mut result, &model, &imported, failures);
         }
         if level.asks_for_time() {
@@ -367,10 +379,10 @@ fn decided_by(found: &CheckResult) -> BTreeMap<String, usize> {
     }
 }
 
-fn sequential<M: Lines>(
-    model: &M,
+fn sequential(
+    model: &AnyModel,
     file: &str,
-    imported: &File<M>,
+    imported: &File<AnyModel>,
     mut budget: Budget,
     memory: Option<u64>,
 ) -> FileResult {
@@ -382,6 +394,7 @@ fn sequential<M: Lines>(
     match consistency::sequential(model, history, budget) {
         consistency::Verdict::Holds { order } => FileResult::holds(file, Level::Sequential, order),
         consistency::Verdict::Violated { explained, waiting } => {
+            report_violation(model, None);
             let explainer = Explainer::new(model, history).clients(imported.clients.clone());
             let next = waiting.iter().take(3);
             let next = next.map(|index| with_line(explainer.name(*index), recorded.lines[*index]));

@@ -266,7 +266,7 @@ impl CheckSpec {
 
     /// Tells the supervisor that the history has been read. `text` has its counts in words.
     pub(super) fn report_read(&self, operations: usize, unknown_outcomes: usize, text: &str) {
-        let level = self.level().name();
+        let level = self.own_workload().map_or_else(|| self.level().name(), |workload| workload.to_string());
         tell(&Message::Read(HistorySize { level, operations, unknown_outcomes, text: text.to_owned() }));
     }
 

@@ -70,7 +70,7 @@ pub(super) struct PartialResult {
     pub(super) is_announced: bool,
 }
 
-/// A history that has been read, and the level that the arguments or its file ask for.
+/// A history that has been read, and the level or the workload that the arguments or its file ask for.
 #[derive(Serialize, Deserialize)]
 pub(super) struct HistorySize {
     pub(super) level: String,
@@ -120,6 +120,7 @@ impl PartialResult {
             }
         };
         if let Some(size) = self.size {
+            result.level = size.level;
             result.operations = size.operations;
             result.unknown_outcomes = size.unknown_outcomes;
             result.remark = size.text;

@@ -148,6 +148,8 @@ impl CheckSpec {
         if history.is_empty() {
             return Err(CheckError::Empty("expected operations; there is none in it".to_owned()));
         }
+        let unknown = unknown_outcomes(history);
+        self.report_read(history.len(), unknown, &count("operation", history.len(), unknown));
         let malformed = |error: Malformed| CheckError::Invalid {
             line: line_of(history, error.operation),
             why: error.to_string(),
@@ -206,6 +208,10 @@ pub(super) fn line_of(history: &[workloads::Operation], index: usize) -> u64 {
     if history[index].line == NO_LINE { index as u64 + 1 } else { history[index].line }
 }
 
+fn unknown_outcomes(history: &[workloads::Operation]) -> usize {
+    history.iter().filter(|operation| operation.outcome == Outcome::Unknown).count()
+}
+
 fn result(workload: Workload, report: &Report, history: &[workloads::Operation]) -> FileResult {
     let Decision { conclusion, classes, allowed, contradiction, .. } = Decision::of_workload(report);
     let lines =
@@ -227,7 +233,7 @@ fn result(workload: Workload, report: &Report, history: &[workloads::Operation])
         operations: anomaly.operations.clone(),
         lines: lines(&anomaly.operations),
     };
-    let unknown = history.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
+    let unknown = unknown_outcomes(history);
     let counts: String = report.counts.iter().map(|(name, count)| format!(", {name}: {count}")).collect();
     let contradiction = contradiction.operations;
     let tolerated = report.anomalies.iter().filter(|anomaly| !anomaly.is_violation);

@@ -16,6 +16,9 @@ use crate::stage::Shortage;
 /// Runs `check` in a fork, which is killed if it has delivered no result within `timeout`. No other thread may be running.
 pub(crate) fn supervise(timeout: Option<Duration>, check: Work<'_>) -> io::Result<Delivery> {
     let (reader, writer) = io::pipe()?;
+    // If the caller ignores SIGCHLD, the kernel discards the status that tells why the fork has ended.
+    // SAFETY: the default action runs no code in this process.
+    unsafe { libc::signal(libc::SIGCHLD, libc::SIG_DFL) };
     // SAFETY: the command starts threads only within a check, so no lock is held by a thread that the fork lacks.
     let child = match unsafe { libc::fork() } {
         -1 => return Err(io::Error::last_os_error()),
@@ -34,7 +37,6 @@ pub(crate) fn supervise(timeout: Option<Duration>, check: Work<'_>) -> io::Resul
     for group in delivery.groups.iter().filter_map(|group| Pid::from_raw(group.cast_signed())) {
         _ = process::kill_process_group(group, Signal::KILL);
     }
-    // There is no status if the command was started with SIGCHLD ignored.
     let status = retry_on_intr(|| process::waitpid(Some(child), WaitOptions::empty())).ok().flatten();
     delivery.shortage = match received {
         Err(error) if error.kind() == ErrorKind::TimedOut => Some(Shortage::Time),

@@ -12,6 +12,7 @@ use crate::shell::{AS_COMMAND, Finished, call, finish};
 pub(crate) const TESTS: &[Test] = &[
     ("check_in_ci::a_hard_history_ends_at_its_time", a_hard_history_ends_at_its_time),
     ("check_in_ci::a_model_program_ends_with_its_check", a_model_program_ends_with_its_check),
+    ("check_in_ci::a_violation_needs_no_explanation", a_violation_needs_no_explanation),
     ("check_in_ci::a_lack_of_memory_is_undecided", a_lack_of_memory_is_undecided),
     ("check_in_ci::junit_has_a_case_for_each_history", junit_has_a_case_for_each_history),
     ("check_in_ci::a_failed_write_is_named", a_failed_write_is_named),
@@ -63,6 +64,22 @@ fn a_model_program_ends_with_its_check() {
     }
 }
 
+/// The program refuses the only operation, and then does not describe it.
+fn a_violation_needs_no_explanation() {
+    if cfg!(not(unix)) {
+        return;
+    }
+    let folder = histories();
+    let program = r#"read line; echo '{"protocol":2,"state":0,"describe":true}'
+        while read line; do case $line in *describe*) sleep 9999;; *) echo '{"states":[]}';; esac; done"#;
+    for level in ["linearizable", "sequential"] {
+        let line = format!("check wrong --level {level} --time 3s --model-program");
+        finish(crate::shell::command(folder.path(), &line).arg(program))
+            .code(1)
+            .stdout("time ran out before it was explained");
+    }
+}
+
 fn a_lack_of_memory_is_undecided() {
     if cfg!(not(target_os = "linux")) {
         return;
@@ -81,6 +98,9 @@ fn a_lack_of_memory_is_undecided() {
     limited(r#"yes "$(cat fine)" | "$0" check - --model kv"#)
         .code(3)
         .stdout("while the history was being read");
+    limited(r#"yes "$(cat fine)" | bash -c 'trap "" CHLD; exec "$0" check - --workload set --json' "$0""#)
+        .code(3)
+        .stdout(r#""level": "set""#);
 }
 
 fn junit_has_a_case_for_each_history() {
