@@ -7,7 +7,8 @@ use super::{Cluster, Invariant, PartialOutages};
 use crate::Weather;
 
 impl<A> Cluster<A> {
-    /// Sets the faults. The [default](Weather::default) has message faults, partitions, crashes and power losses.
+    /// Sets the faults. In edition 3, the [default](Weather::default) has every fault that a durable server must
+    /// survive. Before, it has message faults, partitions, crashes and power losses.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;

@@ -68,11 +68,11 @@ const fn row(
 const TABLE: &[ConditionRow] = {
     use {Condition::*, Dimension::*};
     &[
-        row(TimeScale,    UsualTime,       "1",        [9, 6],   ""),
-        row(TimeScale,    TenfoldTime,     "10",       [2, 3],   "idle periods make the storm 10 times as long"),
+        row(TimeScale,    UsualTime,       "1",        [10, 6],  ""),
+        row(TimeScale,    TenfoldTime,     "10",       [1, 3],   "idle periods make the storm 10 times as long"),
         row(TimeScale,    HundredfoldTime, "100",      [1, 3],   "idle periods make the storm 100 times as long"),
-        row(FaultPace,    FrequentFaults,  "frequent", [10, 5],  ""),
-        row(FaultPace,    RareFaults,      "rare",     [2, 7],   "a long calm comes before the faults"),
+        row(FaultPace,    FrequentFaults,  "frequent", [11, 5],  ""),
+        row(FaultPace,    RareFaults,      "rare",     [1, 7],   "a long calm comes before the faults"),
         row(Load,         SteadyLoad,      "steady",   [5, 3],   ""),
         row(Load,         DenseLoad,       "dense",    [1, 5],   "clients work without pauses"),
         row(Load,         Lockstep,        "lockstep", [6, 4],   "all clients act at the same instant"),

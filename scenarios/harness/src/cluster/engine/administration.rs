@@ -19,7 +19,19 @@ const POLL: Duration = Duration::from_millis(50);
 /// The time after the storm in which a request to leave that has timed out may still arrive.
 const LATE_REQUESTS: Duration = Duration::from_secs(10);
 
+/// The time for which clients keep working after the last action.
+const AFTER_ACTIONS: Duration = Duration::from_secs(1);
+
 impl Phases {
+    /// Lets the clients write after the last action, since what it has broken may only affect later writes. Like the
+    /// conditions of seeds, this exists only from edition 3 on, and not in a rehearsal.
+    pub(super) async fn outlast_actions(&self, participants: &Participants) {
+        if self.stage.context().conditions.are_drawn() && !self.faults.actions().all.is_empty() {
+            self.finish_actions(participants).await;
+            sleep(AFTER_ACTIONS).await;
+        }
+    }
+
     /// Returns when no action runs, and each server that has ever been a member is one.
     pub(super) async fn finish_actions(&self, participants: &Participants) {
         let (administrator, member_list) = (self.faults.administrator(), self.faults.member_list());

@@ -11,11 +11,11 @@ mod answers;
 mod cancellation;
 mod catch_up;
 mod comparison;
-mod conditions;
 mod convergence;
 mod driver;
 mod evidence;
 mod examiner;
+mod fault_advice;
 mod idle;
 mod load;
 mod meter;
@@ -256,7 +256,7 @@ impl Phases {
         match self.pass {
             RunPass::Rehearsal { repeats, .. } => {
                 self.rehearse(participants, front_end, repeats).await;
-                self.rehearse_conditions(participants, front_end).await;
+                self.advise_on_faults(participants, front_end).await;
             }
             _ => front_end.inject_faults().await,
         }

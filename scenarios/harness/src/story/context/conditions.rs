@@ -13,13 +13,15 @@ use crate::outcome::{RunPass, SettingRules};
 use crate::support::RandomStream;
 use crate::weather::conditions::{Condition, Dimension, ROUND};
 
-/// The conditions of one run. Each dimension has one value for the whole run.
+/// The conditions of one run. Each dimension has one value for the whole run: the one that the user has set, or else the
+/// one that the table gives to the seed.
 pub struct SeedConditions {
     world: World,
     setup: Rc<RunSetup>,
     evidence: Rc<RunEvidence>,
     /// The values that the test has chosen itself.
     fixed: RefCell<BTreeMap<Dimension, Condition>>,
+    /// The values of this run so far, which its result names.
     drawn: RefCell<BTreeMap<Dimension, Condition>>,
 }
 
@@ -36,6 +38,7 @@ pub(crate) fn planned_condition(dimension: Dimension, seed: u64, rules: &Setting
     demanded(dimension, rules).and_then(Result::ok).unwrap_or_else(|| assigned(dimension, seed, false))
 }
 
+/// Returns the value that `--setting` or a finding demands, or why it is invalid.
 fn demanded(dimension: Dimension, rules: &SettingRules) -> Option<Result<Condition, String>> {
     let name = dimension.setting();
     let value = rules.kept.get(&name).or(rules.pinned.get(&name))?;
@@ -62,7 +65,7 @@ impl SeedConditions {
     }
 
     /// Returns the value that the user has chosen for a dimension, if there is one.
-    pub(crate) fn chosen(&self, dimension: Dimension) -> Option<Condition> {
+    pub(crate) fn set_by_user(&self, dimension: Dimension) -> Option<Condition> {
         match demanded(dimension, &self.setup.options.settings) {
             Some(Ok(condition)) => Some(condition),
             Some(Err(why)) => {
@@ -82,21 +85,21 @@ impl SeedConditions {
         if let Some(drawn) = self.drawn.borrow().get(&dimension) {
             return *drawn;
         }
-        let condition = self.chosen(dimension).unwrap_or_else(|| {
+        let condition = self.set_by_user(dimension).unwrap_or_else(|| {
             let assigned = assigned(dimension, self.setup.random.get().seed, inputs.has_single_server);
             let index =
                 values.iter().position(|value| *value == assigned && Some(assigned) != inputs.excluded);
-            // This is a decision, so that `shrink` can replace the value by the plain one.
+            // The index passes through a random stream, so that `shrink` can override it with 0, the plain value.
             let stream = RandomStream::Setting(&dimension.setting()).open(self.world);
             let drawn = values[stream.preset_below(values.len() as u64, index.unwrap_or(0) as u64) as usize];
             if Some(drawn) == inputs.excluded { values[0] } else { drawn }
         });
-        self.replace(condition);
+        self.settle(condition);
         condition
     }
 
-    /// Records that the run has this value after all, because the drawn one would cost too much.
-    pub(crate) fn replace(&self, condition: Condition) {
+    /// Gives the run this value, whatever it has drawn or would draw.
+    pub(crate) fn settle(&self, condition: Condition) {
         self.drawn.borrow_mut().insert(condition.dimension(), condition);
     }
 

@@ -1,4 +1,4 @@
-//! Injects faults while a cluster forms. They come before the storm, one at a time, and have no script.
+//! Injects faults while a cluster forms: before the storm, during the servers' first start and the setup clients.
 
 use std::time::Duration;
 
@@ -28,14 +28,16 @@ const MAX_GAP: Duration = Duration::from_secs(1);
 const MAX_DURATION: Duration = Duration::from_millis(500);
 
 impl FaultControl {
-    /// Draws whether faults begin while the cluster forms. They cannot if the run shares its start with other seeds.
+    /// Draws whether faults begin while the cluster forms.
     pub fn draws_early_faults(&self, weather: Weather) -> bool {
         let is_possible = !weather.in_edition(self.setup.story.edition).allowed(KINDS).is_empty();
         if !is_possible || !self.conditions.are_drawn() {
             return false;
         }
+        // The seeds that continue from one boot snapshot cannot differ before it.
         if self.setup.shares_start.get() {
-            self.conditions.replace(Condition::FormedCluster);
+            self.conditions.settle(Condition::FormedCluster);
+            return false;
         }
         self.conditions.draw(Dimension::Start, ConditionInputs::default()) == Condition::FormingCluster
     }
@@ -57,12 +59,13 @@ impl FaultControl {
         let mut has_struck = false;
         let faults = async {
             for _ in 0..MAX_FAULTS {
-                let has_ended = timeout(rng.duration(max_gap, 3), step.clone()).await.is_ok();
-                let lasts = rng.duration(MAX_DURATION, 6);
-                let Some((kind, server)) = rng.pick(&kinds).zip(rng.pick(servers)).filter(|_| !has_ended)
-                else {
+                let has_step_ended = timeout(rng.duration(max_gap, 3), step.clone()).await.is_ok();
+                if has_step_ended {
                     return;
-                };
+                }
+                let lasts = rng.duration(MAX_DURATION, 6);
+                let (Some(kind), Some(server)) = (rng.pick(&kinds), rng.pick(servers)) else { return };
+                // `shrink` may leave the fault out.
                 if self.world.is_up(server) && happens(self.world, kind.name()) {
                     has_struck = true;
                     let strike = Strike::new(kind, Duration::ZERO, lasts, [Target::Node(server)]);

@@ -113,7 +113,7 @@ impl FaultControl {
             self.conditions.draw(Dimension::Cancellation, inputs);
         }
         if !(weather.may_stretch && self.are_clients_paced(&topology.clients))
-            && self.conditions.chosen(Dimension::TimeScale).is_none()
+            && self.conditions.set_by_user(Dimension::TimeScale).is_none()
         {
             return None;
         }

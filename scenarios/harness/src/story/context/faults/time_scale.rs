@@ -15,33 +15,36 @@ use crate::story::context::ConditionInputs;
 use crate::support::RandomStream;
 use crate::weather::conditions::{Condition, Dimension};
 
-/// The time between two idle periods.
-const BUSY: Duration = Duration::from_secs(1);
+const SECOND: Duration = Duration::from_secs(1);
 
 /// The time in which the requests in flight end, before the events of an idle second are counted.
 const SETTLE: Duration = Duration::from_millis(250);
 
-/// The events that the idle periods of a stretched storm may add on average: those of this many busy seconds, which is
-/// about half a seed, but at least `MIN_ALLOWANCE`. A single server gets twice as many, since its timers are all that
-/// it does by itself.
-const BUSY_SECONDS: u64 = 10;
-const MIN_ALLOWANCE: u64 = 15_000;
+/// On average, idle periods may add the events of this many busy seconds to a run, which is about half of its events.
+const BUDGET_OF_CLUSTER: u64 = 10;
 
-/// No run may exceed the allowance by more than this factor.
+/// A single server may add more, since its timers are all that it does by itself.
+const BUDGET_OF_SINGLE_SERVER: u64 = 40;
+
+/// Any run may add this many events.
+const MIN_BUDGET: u64 = 15_000;
+
+/// No run may exceed its budget by more than this factor.
 const MAX_EXCESS: u64 = 20;
 
-/// The time scale that a seed has drawn, before its price is considered.
+/// The time scale that a seed has drawn, before its cost is considered.
 pub(super) struct WantedScale {
     scale: Condition,
     storm: Duration,
-    busy_seconds: u64,
-    /// The events of an idle second, or `None` if the user has chosen the scale.
-    price: Option<u64>,
+    /// The budget for idle periods, in busy seconds.
+    budget: u64,
+    /// The events of an idle second, or `None` if the user has set the scale, so that its cost does not matter.
+    idle_events: Option<u64>,
 }
 
-/// Returns the events that a time scale adds to a storm, if an idle second has `price` events.
-pub(crate) fn added_events(price: u64, storm: Duration, scale: Condition) -> u64 {
-    price * (storm * (scale.time_factor() - 1)).as_secs()
+/// Returns the events that a time scale adds to a storm, given those of an idle second.
+pub(crate) fn added_events(idle_events: u64, storm: Duration, scale: Condition) -> u64 {
+    idle_events * (storm * (scale.time_factor() - 1)).as_secs()
 }
 
 impl FaultControl {
@@ -68,17 +71,17 @@ impl FaultControl {
     }
 
     /// Keeps the clients idle for a moment, and returns the events of an idle second.
-    pub(crate) async fn measure_idle_price(&self) -> u64 {
+    pub(crate) async fn count_idle_events(&self) -> u64 {
         let idle = self.idle_periods();
         let _period = idle.begin(self.world);
-        self.clients.postpone_timeouts(SETTLE + BUSY);
+        self.clients.postpone_timeouts(SETTLE + SECOND);
         sleep(SETTLE).await;
         self.events_of_next_second().await
     }
 
     async fn events_of_next_second(&self) -> u64 {
         let before = self.world.events();
-        sleep(BUSY).await;
+        sleep(SECOND).await;
         self.world.events() - before
     }
 
@@ -92,40 +95,43 @@ impl FaultControl {
         if scale == Condition::UsualTime {
             return None;
         }
-        let is_chosen = self.conditions.chosen(Dimension::TimeScale).is_some();
-        // The run has this scale only from its first idle period on.
-        self.conditions.replace(Condition::UsualTime);
-        let price = if is_chosen { None } else { Some(self.measure_idle_price().await) };
-        let busy_seconds = BUSY_SECONDS * if inputs.has_single_server { 2 } else { 1 };
-        Some(WantedScale { scale, storm, busy_seconds, price })
+        let is_set_by_user = self.conditions.set_by_user(Dimension::TimeScale).is_some();
+        // If the run fails before its first idle period, its result must not name a scale.
+        self.conditions.settle(Condition::UsualTime);
+        let idle_events = if is_set_by_user { None } else { Some(self.count_idle_events().await) };
+        let budget = if inputs.has_single_server { BUDGET_OF_SINGLE_SERVER } else { BUDGET_OF_CLUSTER };
+        Some(WantedScale { scale, storm, budget, idle_events })
     }
 
-    /// Returns the largest scale up to the wanted one that this seed can afford. A scale that exceeds the allowance
-    /// becomes rarer in proportion, so that a long campaign still has some seeds with it.
+    /// Returns the largest scale up to the wanted one that this seed can afford, given the events of a busy second.
     fn affordable_scale(&self, wanted: &WantedScale, busy_events: u64) -> Condition {
-        let Some(price) = wanted.price else { return wanted.scale };
-        let allowance = MIN_ALLOWANCE.max(wanted.busy_seconds * busy_events);
-        let percentile = RandomStream::Weather("idle price").open(self.world).below(100);
-        let most = (100 * allowance / (percentile + 1)).min(MAX_EXCESS * allowance);
+        let Some(idle_events) = wanted.idle_events else { return wanted.scale };
+        let budget = MIN_BUDGET.max(wanted.budget * busy_events);
+        // One seed in n may spend n times the budget, so a long campaign has some seeds with an expensive scale.
+        let percentile = 1 + RandomStream::Weather("idle price").open(self.world).below(100);
+        let max_events = (budget * 100 / percentile).min(MAX_EXCESS * budget);
+        // The other half of the run's limit is for the recovery and the final reads.
+        let latest_end = self.setup.time_limit / 2;
         let is_affordable = |scale: &Condition| {
             scale.time_factor() <= wanted.scale.time_factor()
-                && self.world.now() + wanted.storm * scale.time_factor() <= self.setup.time_limit / 2
-                && added_events(price, wanted.storm, *scale) <= most
+                && self.world.now() + wanted.storm * scale.time_factor() <= latest_end
+                && added_events(idle_events, wanted.storm, *scale) <= max_events
         };
-        Dimension::TimeScale.values().into_iter().rfind(is_affordable).unwrap_or(Condition::UsualTime)
+        let affordable = Dimension::TimeScale.values().into_iter().filter(is_affordable);
+        affordable.max_by_key(|scale| scale.time_factor()).unwrap_or(Condition::UsualTime)
     }
 
-    /// Alternates between busy and idle periods, until it is dropped.
+    /// Alternates between a busy second and an idle period, until it is dropped.
     pub(super) async fn stretch_time(&self, wanted: WantedScale) -> Infallible {
         let scale = self.affordable_scale(&wanted, self.events_of_next_second().await);
-        self.conditions.replace(scale);
-        let (idle, length) = (self.idle_periods(), BUSY * (scale.time_factor() - 1));
+        self.conditions.settle(scale);
+        let (idle, length) = (self.idle_periods(), SECOND * (scale.time_factor() - 1));
         while !length.is_zero() {
             let period = idle.begin(self.world);
             self.clients.postpone_timeouts(length);
             sleep(length).await;
             drop(period);
-            sleep(BUSY).await;
+            sleep(SECOND).await;
         }
         pending().await
     }
