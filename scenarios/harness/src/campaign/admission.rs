@@ -1,4 +1,5 @@
-//! Decides whether a campaign can expect to finish another run within `--cpu` and `--time`.
+//! Decides whether a campaign can expect to finish another run within `--cpu` and `--time`. It expects a run to
+//! cost as much as the mean of its story's earlier runs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -84,9 +85,9 @@ impl BudgetGate {
     pub(crate) fn finish(&mut self, tag: usize, now: TimeSpent) {
         let Some(index) = self.in_flight.iter().position(|run| run.tag == tag) else { return };
         let run = self.in_flight.swap_remove(index);
+        // The worker's next run begins now.
         let began = self.began.insert(run.worker, now.real).unwrap_or_default();
-        let cost =
-            TimeSpent { real: now.real.saturating_sub(began), cpu: now.cpu.saturating_sub(self.charged) };
+        let cost = now.saturating_sub(TimeSpent { real: began, cpu: self.charged });
         self.charged = now.cpu;
         let story = &mut self.stories[run.story];
         // The determinism check costs as much as the first run, since neither starts from a boot snapshot.
@@ -102,16 +103,17 @@ impl BudgetGate {
         self.charged + self.reserved.cpu
     }
 
+    /// Returns whether the budgets cover the time so far, the reserve, the runs in flight, and a new run of `story`.
     fn has_room(&self, story: usize, is_queued: bool, now: TimeSpent) -> bool {
         if self.stories[story].runs == 0 {
             return !is_queued && self.has_room_for_unmeasured(story, now);
         }
         let mean = self.stories[story].mean();
-        let count = if is_queued { QUEUE_MARGIN } else { 1 };
+        let margin = if is_queued { QUEUE_MARGIN } else { 1 };
+        // The runs in flight are parallel to the new one, so they add only CPU time.
         let in_flight: Duration = self.in_flight.iter().map(|run| self.stories[run.story].mean().cpu).sum();
-        self.fits(
-            now + self.reserved + TimeSpent { real: mean.real * count, cpu: mean.cpu * count + in_flight },
-        )
+        let expected = TimeSpent { real: mean.real * margin, cpu: mean.cpu * margin + in_flight };
+        self.fits(now + self.reserved + expected)
     }
 
     fn has_room_for_unmeasured(&self, story: usize, now: TimeSpent) -> bool {
@@ -120,12 +122,8 @@ impl BudgetGate {
             return self.cpu_budget.is_none() && self.fits(now);
         }
         // A story without runs is undecided, so a slow rehearsal or corpus must not displace its first seed.
-        let of_seeds = TimeSpent {
-            real: now.real.saturating_sub(self.preparation.real),
-            cpu: now.cpu.saturating_sub(self.preparation.cpu),
-        };
-        // The very first run, before which `began` is empty, is always admitted.
-        self.began.is_empty() || self.fits(of_seeds)
+        let is_very_first_run = self.began.is_empty();
+        is_very_first_run || self.fits(now.saturating_sub(self.preparation))
     }
 
     fn fits(&self, times: TimeSpent) -> bool {

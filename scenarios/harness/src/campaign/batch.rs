@@ -1,6 +1,8 @@
 //! Runs a fixed list of requests in worker processes, or a single one, optionally with a record of its decisions.
 
-use std::path::{Path, PathBuf};
+use std::cell::Cell;
+use std::io;
+use std::path::Path;
 
 use stormglass_sim::chance::Decision;
 
@@ -9,21 +11,33 @@ use crate::outcome::RunResult;
 use crate::support::{CommandError, from_bytes};
 
 impl Pool {
-    /// Runs all requests. Returns the outcomes in the same order.
-    pub fn run_all(&mut self, requests: Vec<RunRequest>) -> Result<Vec<RunResult>, CommandError> {
-        let mut outcomes: Vec<Option<RunResult>> = vec![None; requests.len()];
-        let mut requests =
-            requests.into_iter().enumerate().map(|(tag, request)| RunRequest { tag, ..request });
-        self.drive(&mut || requests.next(), &mut |request, outcome| outcomes[request.tag] = Some(outcome))?;
-        outcomes
-            .into_iter()
-            .collect::<Option<Vec<RunResult>>>()
-            .ok_or_else(|| CommandError::Internal("a worker did not answer".into()))
+    /// Runs the requests, each tagged with its index, and passes their outcomes to `done`. Once that returns `true`, no
+    /// further request starts, but those in flight still end.
+    pub(crate) fn run_until(
+        &mut self,
+        requests: impl IntoIterator<Item = RunRequest>,
+        done: &mut dyn FnMut(&RunRequest, RunResult) -> bool,
+    ) -> io::Result<()> {
+        let mut tagged = (0..).zip(requests).map(|(tag, request)| RunRequest { tag, ..request }).fuse();
+        let is_over = Cell::new(false);
+        let mut next = || if is_over.get() { None } else { tagged.next() };
+        self.drive(&mut next, &mut |request, outcome| is_over.set(done(request, outcome) || is_over.get()))
     }
 
-    /// Runs a request and returns every decision that it made, even if it ended its process.
+    /// Runs all requests. Returns the outcomes in the same order.
+    pub fn run_all(&mut self, requests: Vec<RunRequest>) -> Result<Vec<RunResult>, CommandError> {
+        let mut outcomes = vec![None; requests.len()];
+        let mut tagged = (0..).zip(requests).map(|(tag, request)| RunRequest { tag, ..request });
+        self.drive(&mut || tagged.next(), &mut |request, outcome| outcomes[request.tag] = Some(outcome))?;
+        let outcomes: Option<Vec<RunResult>> = outcomes.into_iter().collect();
+        outcomes.ok_or_else(|| CommandError::Internal("a worker did not answer".into()))
+    }
+
+    /// Runs a request and returns every random decision that it made, even if it ended its process.
     pub(crate) fn record(&mut self, request: RunRequest) -> Result<(RunResult, Vec<Decision>), CommandError> {
-        let file = decisions_file(&request);
+        let story = request.story.replace('/', ".");
+        let name = format!("stormglass-{}-{story}-{}.json", std::process::id(), request.seed);
+        let file = std::env::temp_dir().join(name);
         let outcome = self.run_all(vec![RunRequest { decisions: Some(file.clone()), ..request }])?.remove(0);
         let decisions = read_decisions(&file);
         _ = std::fs::remove_file(&file);
@@ -31,17 +45,11 @@ impl Pool {
     }
 }
 
-/// Reads the decisions that a worker has written to a file.
 pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError> {
     let text = std::fs::read(file).unwrap_or_default();
     // An incomplete last line is ignored: the worker died before making that decision.
     let lines = text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
     Ok(lines.map(from_bytes).collect::<Result<_, _>>()?)
-}
-
-fn decisions_file(request: &RunRequest) -> PathBuf {
-    let story = request.story.replace('/', ".");
-    std::env::temp_dir().join(format!("stormglass-{}-{story}-{}.json", std::process::id(), request.seed))
 }
 
 /// Runs one request in a process of its own, so that the end of that process is an outcome, too.

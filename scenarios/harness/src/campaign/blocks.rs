@@ -1,4 +1,4 @@
-//! Gives the seeds that share a boot snapshot to one worker, so that it boots their cluster only once.
+//! Gives each *block*, the seeds that share a boot snapshot, to one worker, which boots their cluster only once.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::iter::Peekable;
@@ -6,25 +6,25 @@ use std::iter::Peekable;
 use crate::run::RunRequest;
 use crate::story::starts::SharedStarts;
 
+/// The number of seeds in a small block.
+const SAMPLE: u64 = 2;
+
 pub(super) struct SeedBlocks<I: Iterator> {
-    /// The requests that are not yet grouped into blocks.
-    open: Peekable<I>,
+    ungrouped: Peekable<I>,
     /// Which seeds share a boot snapshot. `None` if none do, so that requests are handed out in order.
     starts: Option<SharedStarts>,
-    /// Whether the next blocks get only two seeds each. A campaign with a deadline begins this way,
-    /// so that it tries each shared startup phase before time runs out.
+    /// Whether the next blocks are small. A campaign with a deadline begins this way, to try each snapshot in time.
     is_sampling: bool,
-    /// The blocks that no worker has taken yet. A block holds the seeds that share one startup
-    /// phase, and the key identifies that phase.
+    /// The blocks that no worker has taken yet, by the seed of their snapshot.
     waiting: BTreeMap<u64, VecDeque<RunRequest>>,
     /// The rest of each worker's block.
     reserved: BTreeMap<u64, VecDeque<RunRequest>>,
 }
 
 impl<I: Iterator<Item = RunRequest>> SeedBlocks<I> {
-    pub(super) fn new(open: I, starts: Option<SharedStarts>, has_deadline: bool) -> Self {
+    pub(super) fn new(ungrouped: I, starts: Option<SharedStarts>, has_deadline: bool) -> Self {
         SeedBlocks {
-            open: open.peekable(),
+            ungrouped: ungrouped.peekable(),
             starts: starts.filter(|starts| starts.seeds > 1),
             is_sampling: has_deadline && starts.is_some_and(|starts| starts.interleaved > 1),
             waiting: BTreeMap::new(),
@@ -32,41 +32,46 @@ impl<I: Iterator<Item = RunRequest>> SeedBlocks<I> {
         }
     }
 
-    /// Returns the next request for a worker, if `admit` accepts it. When no block is left, the worker takes half of
-    /// the seeds of the worker that has the most.
+    /// Returns a worker's next request, if `admit` accepts it. If no block is left, it takes half of another's.
     pub(super) fn next_if(
         &mut self,
         worker: u64,
         admit: impl FnOnce(&RunRequest) -> bool,
     ) -> Option<RunRequest> {
         if self.starts.is_none() {
-            return self.open.next_if(admit);
+            return self.ungrouped.next_if(admit);
         }
         if self.reserved.get(&worker).is_none_or(VecDeque::is_empty) {
-            let requests = self.next_block().or_else(|| {
-                let longest = self.reserved.values_mut().max_by_key(|rest| rest.len())?;
-                Some(longest.split_off(longest.len() / 2))
-            })?;
+            let requests = self.next_block().or_else(|| self.steal_half())?;
             self.reserved.insert(worker, requests);
         }
         let rest = self.reserved.get_mut(&worker)?;
         if admit(rest.front()?) { rest.pop_front() } else { None }
     }
 
+    fn steal_half(&mut self) -> Option<VecDeque<RunRequest>> {
+        let longest = self.reserved.values_mut().max_by_key(|rest| rest.len())?;
+        Some(longest.split_off(longest.len() / 2))
+    }
+
+    /// Takes the waiting block with the lowest seed.
     fn next_block(&mut self) -> Option<VecDeque<RunRequest>> {
         if self.waiting.is_empty() {
-            let (starts, first) = (self.starts?, self.open.peek()?.seed);
-            // Group the next range of `starts.block()` seeds, which alternate between `starts.interleaved` snapshots.
-            let most = if std::mem::take(&mut self.is_sampling) { 2 * starts.interleaved } else { u64::MAX };
-            let is_near = |request: &RunRequest| {
-                request.seed / starts.block() == first / starts.block() && request.seed - first < most
+            // Seeds come in ranges of `starts.block()`, within which they alternate between `starts.interleaved`
+            // snapshots. Group the rest of the current range.
+            let starts = self.starts?;
+            let first = self.ungrouped.peek()?.seed;
+            let max_seeds = if self.is_sampling { SAMPLE * starts.interleaved } else { u64::MAX };
+            self.is_sampling = false;
+            let is_in_range = |request: &RunRequest| {
+                request.seed / starts.block() == first / starts.block() && request.seed - first < max_seeds
             };
-            while let Some(request) = self.open.next_if(is_near) {
+            while let Some(request) = self.ungrouped.next_if(is_in_range) {
                 self.waiting.entry(starts.start_of(request.seed)).or_default().push_back(request);
             }
         }
-        let start = *self.waiting.iter().min_by_key(|(_, requests)| requests[0].seed)?.0;
-        self.waiting.remove(&start)
+        let (&snapshot, _) = self.waiting.iter().min_by_key(|(_, requests)| requests[0].seed)?;
+        self.waiting.remove(&snapshot)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The corpus: findings of earlier campaigns, which a campaign runs before its own seeds.
+//! The corpus: findings of earlier campaigns, which a campaign replays before its own seeds as regression tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::support::{CommandError, counted, print_wrapped_note};
 /// The time for checking that one saved finding is fixed, by making runs similar to it.
 pub(crate) const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
 
-/// The findings of a folder that a campaign runs again.
+#[derive(Default)]
 pub(super) struct Corpus {
     folder: PathBuf,
     findings: Vec<(PathBuf, SavedRun)>,
@@ -26,8 +26,8 @@ pub(super) struct Corpus {
     /// Whether no shard can run any of the findings, and at least one names a story that no longer exists. Findings of
     /// existing stories outside this campaign are no problem, since several campaigns may share a corpus.
     pub(super) is_orphaned: bool,
-    /// The findings that did not run or are undecided: the reason for each file.
-    pub(super) skipped: BTreeMap<String, String>,
+    /// The findings that did not run, or that passed without being shown to be fixed: the reason for each file.
+    pub(super) unverified: BTreeMap<String, String>,
     /// Whether a finding that is shown to be fixed gets a note too.
     is_verbose: bool,
 }
@@ -50,40 +50,22 @@ impl Corpus {
         chosen: &[&Story],
         shard: Shard,
     ) -> Result<Corpus, CommandError> {
-        let shown = folder.display();
-        let entries = std::fs::read_dir(folder).map_err(|error| {
-            CommandError::usage(format!("--corpus {shown}: {error}; correct the path, or create the folder"))
-        })?;
-        let mut paths = Vec::new();
-        for entry in entries {
-            let path = entry?.path();
-            if path.extension().is_some_and(|extension| extension == "json") {
-                paths.push(path);
-            }
-        }
-        paths.sort();
-        let mut corpus = Corpus {
-            folder: folder.to_owned(),
-            findings: Vec::new(),
-            without_story: 0,
-            planted: 0,
-            is_verbose: false,
-            is_orphaned: false,
-            skipped: BTreeMap::new(),
-        };
+        let mut corpus = Corpus { folder: folder.to_owned(), ..Corpus::default() };
         let mut has_runnable = false;
         let mut has_orphan = false;
-        for (n, path) in (0..).zip(paths) {
+        for (n, path) in (0..).zip(json_files(folder)?) {
             let finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
             let name = story_near(&path, &finding.story);
             let story = chosen.iter().find(|story| is_same_story(story.name(), &name));
-            let is_gone = !is_existing_file(&name) && all.iter().all(|story| story.name() != finding.story);
-            has_runnable |= finding.bug.is_none() && story.is_some();
-            has_orphan |= finding.bug.is_none() && is_gone;
+            let is_file = names_story_file(&name) && Path::new(&name).is_file();
+            let is_gone = !is_file && all.iter().all(|story| story.name() != finding.story);
+            let is_planted = finding.bug.is_some();
+            has_runnable |= !is_planted && story.is_some();
+            has_orphan |= !is_planted && is_gone;
             if !shard.has(n) {
                 continue;
             }
-            let why = if finding.bug.is_some() {
+            let why = if is_planted {
                 corpus.planted += 1;
                 "it is of a planted bug".to_owned()
             } else if let Some(story) = story {
@@ -100,96 +82,108 @@ impl Corpus {
             } else {
                 format!("its story `{}` is not in this campaign", finding.story)
             };
-            corpus.skipped.insert(path.display().to_string(), format!("not run: {why}"));
+            corpus.unverified.insert(path.display().to_string(), format!("not run: {why}"));
         }
         Ok(Corpus { is_orphaned: has_orphan && !has_runnable, ..corpus })
     }
 
-    /// Returns whether the findings are those of fixed bugs. They are not if the corpus is the
-    /// folder into which the campaign saves all its failures.
+    /// Returns whether the corpus holds fixed bugs. It does not if the campaign saves all its `findings` there.
     pub(super) fn has_fixed_bugs(&self, findings: &Path) -> bool {
         resolve(&self.folder) != resolve(findings)
     }
 
-    /// Replays the findings, and returns a summary. If one passes and the program has changed, similar runs are tried
-    /// too. For each run that fails, calls `done` with the original finding and the new one.
+    /// Replays the findings, and returns a summary. Calls `on_failure` with the finding and each run of it that fails.
+    ///
+    /// A replay that lacks the finding's failure proves little if the program has changed, since the seed then gives
+    /// another run. In that case, runs that are similar to the finding decide whether it is fixed.
     pub(super) fn run(
         &mut self,
         stories: &Catalog,
         pool: &mut Pool,
         known: &KnownFailures,
-        done: &mut dyn FnMut(&SavedRun, SavedRun) -> Result<(), CommandError>,
+        on_failure: &mut dyn FnMut(&SavedRun, SavedRun) -> Result<(), CommandError>,
     ) -> Result<String, CommandError> {
-        self.findings.iter_mut().for_each(|(_, finding)| tolerate(finding, known));
-        let findings = &self.findings;
-        let outcomes = pool.run_all(findings.iter().map(|(_, finding)| finding.request()).collect())?;
-        let mut failures = BTreeSet::new();
-        let mut undecided = 0;
-        for ((path, finding), outcome) in findings.iter().zip(outcomes) {
-            let recurs = !outcome.failures.is_empty() && finding.is_repeated_by(&outcome);
-            // After a bug is fixed, its shrunk run may test too little to count as a pass. In that
-            // case, similar runs decide whether the bug is gone.
-            let counts = |it: &Failure| {
-                (it.verdict.is_failure() || !may_be_stale(finding))
-                    && known.entry(it, &finding.story).is_none()
-            };
-            if let Some(why) = finding.why_unexplained(path, &outcome) {
-                undecided += 1;
-                self.skipped.insert(path.display().to_string(), why);
+        for (_, finding) in &mut self.findings {
+            continue_past_known(finding, known);
+        }
+        let replays = pool.run_all(self.findings.iter().map(|(_, finding)| finding.request()).collect())?;
+        let mut failing = BTreeSet::new();
+        let mut undecided = BTreeMap::new();
+        for ((path, finding), replay) in self.findings.iter().zip(replays) {
+            // The build that saved a finding must fail again. If it does not, the cause cannot be a fix.
+            if let Some(why) = finding.why_unexplained(path, &replay) {
+                undecided.insert(path.display().to_string(), why);
             }
-            if recurs || outcome.failures.iter().any(counts) {
-                failures.insert(path);
-                let again = SavedRun::new(outcome, finding.overrides.clone());
-                done(
-                    finding,
-                    SavedRun { summary: finding.summary.clone(), until_ns: finding.until_ns, ..again },
-                )?;
-                if recurs || !may_be_stale(finding) {
-                    continue;
-                }
+            let recurs = !replay.failures.is_empty() && finding.is_repeated_by(&replay);
+            let fails =
+                recurs || replay.failures.iter().any(|failure| is_unexpected(failure, finding, known));
+            if fails {
+                failing.insert(path);
+                let run = SavedRun::new(replay, finding.overrides.clone());
+                let SavedRun { summary, until_ns, .. } = finding.clone();
+                on_failure(finding, SavedRun { summary, until_ns, ..run })?;
             }
-            if may_be_stale(finding) {
-                let answer = search_around(finding, path, stories, pool)?;
-                if self.is_verbose || !matches!(answer, FixStatus::NotSeen { .. }) {
-                    print_wrapped_note(format!("{}: {answer}", path.display()));
+            if !recurs && may_be_stale(finding) {
+                let status = try_similar_runs(finding, path, stories, pool)?;
+                let is_fixed = matches!(status, FixStatus::NotSeen { .. });
+                if self.is_verbose || !is_fixed {
+                    print_wrapped_note(format!("{}: {status}", path.display()));
                 }
-                if let FixStatus::Undecided { .. } | FixStatus::Unchanged { .. } = answer {
-                    undecided += 1;
-                    self.skipped.insert(path.display().to_string(), answer.to_string());
+                if let Some(failed_run) = status.finding() {
+                    failing.insert(path);
+                    on_failure(finding, failed_run.clone())?;
+                } else if !is_fixed {
+                    undecided.insert(path.display().to_string(), status.to_string());
                 }
-                if let Some(fresh) = answer.finding() {
-                    failures.insert(path);
-                    done(finding, fresh.clone())?;
-                }
-                continue;
-            }
-            let streams = unused_streams(finding, pool)?;
-            if !streams.is_empty() {
-                print_wrapped_note(format!(
-                    "{}: passes, but no longer repeats the run that failed: the program does not use the random streams {} \
-                     any more",
-                    path.display(),
-                    streams.join(", ")
-                ));
+            } else if !fails {
+                warn_of_unused_streams(finding, path, pool)?;
             }
         }
-        let mut summary =
-            format!("{} run, {} still failing", counted(findings.len() as u64, "finding"), failures.len());
-        if undecided > 0 {
-            summary.push_str(&format!("; {undecided} pass, but are not shown to be fixed"));
-        }
-        if self.without_story > 0 {
-            summary.push_str(&format!("; {} not run, of stories that do not exist", self.without_story));
-        }
-        if self.planted > 0 {
-            summary.push_str(&format!("; {} not run, of planted bugs", self.planted));
-        }
+        let summary = self.summary(failing.len(), undecided.len());
+        self.unverified.extend(undecided);
         Ok(summary)
+    }
+
+    fn summary(&self, failing: usize, undecided: usize) -> String {
+        let mut summary =
+            format!("{} run, {failing} still failing", counted(self.findings.len() as u64, "finding"));
+        for (count, what) in [
+            (undecided, "pass, but are not shown to be fixed"),
+            (self.without_story, "not run, of stories that do not exist"),
+            (self.planted, "not run, of planted bugs"),
+        ] {
+            if count > 0 {
+                summary.push_str(&format!("; {count} {what}"));
+            }
+        }
+        summary
     }
 }
 
-/// Verifies the fix of a finding whose replay has passed, by making similar runs.
-fn search_around(
+fn json_files(folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
+    let shown = folder.display();
+    let entries = std::fs::read_dir(folder).map_err(|error| {
+        CommandError::usage(format!("--corpus {shown}: {error}; correct the path, or create the folder"))
+    })?;
+    let mut paths = entries.map(|entry| entry.map(|entry| entry.path())).collect::<Result<Vec<_>, _>>()?;
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
+    paths.sort();
+    Ok(paths)
+}
+
+/// Returns whether a replay could pass although the finding's bug is still there, because the code may have changed.
+fn may_be_stale(finding: &SavedRun) -> bool {
+    finding.is_of_bug() && !finding.is_of_this_program()
+}
+
+/// Returns whether a failure in the replay of `finding` must be reported.
+fn is_unexpected(failure: &Failure, finding: &SavedRun, known: &KnownFailures) -> bool {
+    // After a fix, a shrunk run may test too little to pass. That is left to the similar runs.
+    let is_only_undecided = !failure.verdict.is_failure() && may_be_stale(finding);
+    !is_only_undecided && known.entry(failure, &finding.story).is_none()
+}
+
+fn try_similar_runs(
     finding: &SavedRun,
     path: &Path,
     stories: &Catalog,
@@ -197,31 +191,25 @@ fn search_around(
 ) -> Result<FixStatus, CommandError> {
     let Attachments { reproduction, programs, .. } = Attachments::read(path);
     // `None` lets the stored reproduction rate decide how many runs must pass, and `drop` discards the progress notes.
-    let answer = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
-    let is_unchanged = programs.is_some() && programs.as_ref() == stories.hashes(&finding.story);
-    // An old finding without fault scripts may pass only because its faults differ now. If the programs are the same,
-    // that shows no fix, so the answer becomes undecided.
-    Ok(if finding.lacks_scripts() && is_unchanged { answer.without_change() } else { answer })
+    let status = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
+    let has_same_programs = programs.is_some() && programs.as_ref() == stories.hashes(&finding.story);
+    // An old finding that did not record its faults may pass only because they differ now. If the programs are the
+    // same, that shows no fix, so `without_change` makes the status undecided.
+    Ok(if finding.lacks_scripts() && has_same_programs { status.without_change() } else { status })
 }
 
 /// Makes the runs of a finding continue past the failures in `known`, except for the finding's own. If `known` lists
 /// only some of the finding's failures, the finding keeps only the unlisted ones.
-pub(crate) fn tolerate(finding: &mut SavedRun, known: &KnownFailures) {
-    let mut own = Vec::from_iter(finding.failures().into_iter().cloned());
+pub(crate) fn continue_past_known(finding: &mut SavedRun, known: &KnownFailures) {
+    let mut own: Vec<Failure> = finding.failures().into_iter().cloned().collect();
     let is_unlisted = |failure: &Failure| known.entry(failure, &finding.story).is_none();
     if own.iter().any(is_unlisted) {
         own.retain(is_unlisted);
     }
     let Some(expected) = &mut finding.expected else { return };
-    expected.rules.known = known.rules(&finding.story).known;
-    expected.rules.known.retain(|id| own.iter().flat_map(Failure::ids).all(|own| own != *id));
+    let own_ids = own.iter().flat_map(Failure::ids).collect();
+    expected.rules.known = &known.rules(&finding.story).known - &own_ids;
     expected.failures = own;
-}
-
-/// Returns whether replaying a finding could pass although its bug is still there, because this
-/// build, or an executable that the story runs, may have changed since the finding was saved.
-fn may_be_stale(finding: &SavedRun) -> bool {
-    finding.is_of_bug() && !finding.is_of_this_program()
 }
 
 /// Returns the name or path with which to load a finding's story. A story file that is not at its
@@ -236,12 +224,20 @@ pub(crate) fn story_near(finding: &Path, story: &str) -> String {
     found.and_then(|path| path.to_str().map(str::to_owned)).unwrap_or_else(|| story.to_owned())
 }
 
-fn is_existing_file(name: &str) -> bool {
-    names_story_file(name) && Path::new(name).is_file()
+fn warn_of_unused_streams(finding: &SavedRun, path: &Path, pool: &mut Pool) -> Result<(), CommandError> {
+    let streams = unused_streams(finding, pool)?;
+    if !streams.is_empty() {
+        print_wrapped_note(format!(
+            "{}: passes, but no longer repeats the run that failed: the program does not use the random streams {} \
+             any more",
+            path.display(),
+            streams.join(", ")
+        ));
+    }
+    Ok(())
 }
 
-/// Returns the streams that the finding overrides but its run does not use, a sign that the program has
-/// changed.
+/// Returns the random streams that the finding overrides but its run does not use, a sign that the program has changed.
 pub(crate) fn unused_streams(finding: &SavedRun, pool: &mut Pool) -> Result<Vec<String>, CommandError> {
     if finding.overrides.points.is_empty() {
         return Ok(Vec::new());
@@ -249,8 +245,6 @@ pub(crate) fn unused_streams(finding: &SavedRun, pool: &mut Pool) -> Result<Vec<
     let (_, decisions) = pool.record(finding.request())?;
     let used: BTreeSet<&str> = decisions.iter().map(|decision| decision.stream.as_str()).collect();
     let replaced = finding.request().overrides.points.into_keys();
-    Ok(replaced
-        .filter(|stream| !used.contains(stream.as_str()))
-        .map(|stream| format!("`{stream}`"))
-        .collect())
+    let unused = replaced.filter(|stream| !used.contains(stream.as_str()));
+    Ok(unused.map(|stream| format!("`{stream}`")).collect())
 }

@@ -1,6 +1,7 @@
 //! Remembers the environment variables of a failed Rust test, to explain why the same program later passes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 
 use serde::{Deserialize, Serialize};
 use stormglass_checker::CollectByInsert;
@@ -25,15 +26,14 @@ pub(crate) struct EnvironmentHashes(BTreeMap<String, String>);
 
 impl EnvironmentHashes {
     pub(crate) fn current() -> Self {
-        let variables = std::env::vars_os();
-        Self::of(
-            variables.map(|(name, value)| (name.to_string_lossy().into(), value.to_string_lossy().into())),
-        )
+        let text = |raw: OsString| raw.to_string_lossy().into_owned();
+        Self::of(std::env::vars_os().map(|(name, value)| (text(name), text(value))))
     }
 
     fn of(variables: impl Iterator<Item = (String, String)>) -> Self {
-        let is_volatile =
-            |name: &str| VOLATILE.contains(&name) || VOLATILE_PREFIXES.iter().any(|it| name.starts_with(it));
+        let is_volatile = |name: &str| {
+            VOLATILE.contains(&name) || VOLATILE_PREFIXES.iter().any(|start| name.starts_with(start))
+        };
         let hashed =
             |(name, value): (String, String)| (name, format!("{:.DIGITS$}", hash_text(value.as_bytes())));
         Self(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect_by_insert())
@@ -47,7 +47,7 @@ impl EnvironmentHashes {
             (None, _) => Some(format!("{name} is set now")),
             (then, now) => (then != now).then(|| format!("{name} has another value")),
         };
-        let mut all = Vec::from_iter(names.into_iter().filter_map(describe));
+        let mut all: Vec<_> = names.into_iter().filter_map(describe).collect();
         if all.len() > MAX_NAMED {
             let more = all.split_off(MAX_NAMED).len();
             all.push(format!("and {more} more"));

@@ -1,4 +1,5 @@
 //! Finds out why a worker process has died, and turns that into the result of the seed that it was running.
+//! Throughout, `output` is the end of the worker's stderr.
 
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -9,6 +10,11 @@ use crate::support::os;
 
 /// What Rust's runtime prints before it aborts for lack of memory.
 const ALLOCATION_FAILED: &str = "memory allocation of ";
+
+/// The text that marks the first line of the simulator's report on a node that blocks the thread of its world.
+const IS_BLOCKED: &str = " is blocked: ";
+
+const SIGABRT: i32 = 6;
 
 /// The cause of the end of a worker process.
 pub(super) enum ExitCause {
@@ -24,10 +30,8 @@ pub(super) fn is_from_outside(status: ExitStatus) -> bool {
     matches!(os::fatal_signal(status), Some(1 | 2 | 3 | 9 | 15 | 24))
 }
 
-/// Returns the outcome of a run whose worker has died. `output` is the end of its stderr.
-///
-/// Executables run in separate processes. If the story tests only executables, the worker's death
-/// is attributed to a limit or a bug of the simulator.
+/// Returns the outcome of a run whose worker has died. Executables run in separate processes, so if the story tests
+/// only those, the death is attributed to a limit or a bug of the simulator.
 pub(super) fn outcome(
     request: &RunRequest,
     verdict: Verdict,
@@ -55,45 +59,37 @@ pub(super) fn outcome(
 /// The limit that a hanging run exceeded.
 #[derive(Clone, Copy)]
 pub(super) enum HangLimit {
-    /// The run exceeded this limit on CPU time.
     Cpu(Duration),
-    /// The run exceeded this limit on real time, usually because it was blocked.
+    /// Usually the run was blocked.
     RealTime(Duration),
 }
 
-/// Returns the violation of a run that was killed because it hung. `output` is the end of its stderr.
-pub(super) fn hung(hang: HangLimit, output: &str) -> Violation {
-    let mut witness = match hang {
-        HangLimit::Cpu(used) => format!(
-            "the run had not ended after {} s of CPU time: it is slow (raise the limit with --cpu-limit), or a task never yields",
-            used.as_secs_f64()
-        ),
-        HangLimit::RealTime(passed) => format!(
-            "the run had not ended after {} s of real time: it is slow (raise the limit with --cpu-limit), or a task waits for something outside the run",
-            passed.as_secs_f64()
-        ),
+/// Returns how a run has failed whose process has ended. `hang` is set if the parent has killed it.
+pub(super) fn classify(hang: Option<HangLimit>, status: ExitStatus, output: &str) -> (Verdict, Violation) {
+    let witness = if let Some(hang) = hang {
+        describe_hang(hang, output)
+    } else if status.code() == Some(stormglass_sim::guard::BLOCKED) && output.contains(IS_BLOCKED) {
+        output.lines().skip_while(|line| !line.contains(IS_BLOCKED)).collect::<Vec<_>>().join("\n")
+    } else {
+        return (Verdict::Safety, ended_by_run(status, output));
     };
-    witness.push_str("; killed");
+    (Verdict::Liveness, Violation::new("hang", "every step returns", witness))
+}
+
+fn describe_hang(hang: HangLimit, output: &str) -> String {
+    let (limit, clock, cause) = match hang {
+        HangLimit::Cpu(limit) => (limit, "CPU", "never yields"),
+        HangLimit::RealTime(limit) => (limit, "real", "waits for something outside the run"),
+    };
+    let mut witness = format!(
+        "the run had not ended after {} s of {clock} time: it is slow (raise the limit with --cpu-limit), or a task {cause}; killed",
+        limit.as_secs_f64()
+    );
     append_last_line(&mut witness, output);
-    Violation::new("hang", "every step returns", witness)
+    witness
 }
 
-/// The text that marks the first line of the simulator's report on a blocked world.
-const IS_BLOCKED: &str = " is blocked: ";
-
-/// Returns whether the process ended because a node blocked the thread of its world.
-pub(super) fn is_blocked(status: ExitStatus, output: &str) -> bool {
-    status.code() == Some(stormglass_sim::guard::BLOCKED) && output.contains(IS_BLOCKED)
-}
-
-/// Returns the violation of a run in which a node blocked the world's thread. `output` ends with the report on it.
-pub(super) fn blocked(output: &str) -> Violation {
-    let report: Vec<&str> = output.lines().skip_while(|line| !line.contains(IS_BLOCKED)).collect();
-    Violation::new("hang", "every step returns", report.join("\n"))
-}
-
-/// Returns the violation of a run whose process was killed from outside twice, the second time while no other
-/// run was in progress.
+/// Returns the violation of a run whose process was killed from outside, also when it was repeated alone.
 pub(super) fn killed_twice(status: ExitStatus) -> Violation {
     let witness = format!(
         "the process was ended by {status}, and so was a second one that repeated this run while no other was in progress. \
@@ -102,14 +98,12 @@ pub(super) fn killed_twice(status: ExitStatus) -> Violation {
     Violation::new("killed", "the process survives", witness)
 }
 
-/// Returns the violation of a run that ended its process. `output` is the end of its stderr.
-pub(super) fn ended(status: ExitStatus, output: &str) -> Violation {
+fn ended_by_run(status: ExitStatus, output: &str) -> Violation {
     let (oracle, claim, mut witness) = if output.contains("overflowed its stack") {
         let witness = "a thread overflowed its stack, which ended the process".to_owned();
         ("stack overflow", "the stack suffices", witness)
     } else if let Some(signal) = os::fatal_signal(status) {
-        // Signal 6 is SIGABRT.
-        let oracle = if signal == 6 { "abort" } else { "signal" };
+        let oracle = if signal == SIGABRT { "abort" } else { "signal" };
         (oracle, "the process survives", format!("the process was ended by {status}"))
     } else {
         let code = status.code().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Reads and writes findings, the files from which a failure replays.
+//! Reads and writes findings, the files from which a failure replays, and compares a replay with its finding.
 
 use std::path::Path;
 use std::{fs, io};
@@ -61,8 +61,7 @@ struct FindingFile<'a> {
     attachments: Attachments,
 }
 
-/// Extra data that a finding's JSON file stores next to the fields of [`SavedRun`]. `programs` and
-/// `inputs` are set only if the story comes from a story file.
+/// The data in a finding's file besides the [`SavedRun`]. Only a story file has `programs` and `inputs`.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Attachments {
     /// The hashes of the story file, its programs and their files.
@@ -82,18 +81,14 @@ impl Attachments {
     pub(crate) fn read(finding: &Path) -> Attachments {
         read_text(finding).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
-
-    pub(crate) fn of(reproduction: Reproduction) -> Attachments {
-        Attachments { reproduction, ..Attachments::default() }
-    }
 }
 
 impl SavedRun {
     /// Creates the finding of a run.
     pub fn new(mut outcome: RunResult, overrides: Overrides) -> Self {
-        // A run with redraws, which draw all decisions after some point again, does not replay from recorded scripts.
+        // A replay follows the fault scripts that the run has recorded, so those of its request are not needed. The
+        // exception is a run with redraws, which draw all decisions after some point again.
         if !outcome.scripts.is_empty() && !overrides.is_empty() && overrides.redraws.is_empty() {
-            // A replay follows the fault scripts that the run has recorded, so those of its request are not needed.
             outcome.rules.scripts.clear();
         }
         Self {
@@ -117,10 +112,11 @@ impl SavedRun {
     }
 
     pub(crate) fn profile(&self) -> StoryKind {
-        self.expected.as_ref().map_or_else(|| StoryKind::of_stored_name(&self.story), |it| it.profile)
+        self.expected.as_ref().map_or_else(|| StoryKind::of_stored_name(&self.story), |run| run.profile)
     }
 
-    /// Returns the request that replays the finding with its recorded fault scripts and settings.
+    /// Returns the request that replays the finding with its recorded settings and fault *scripts*, which hold all that
+    /// the planners decided in each storm.
     pub(crate) fn request(&self) -> RunRequest {
         let Some(run) = &self.expected else { return self.original_request() };
         self.original_request().with_scripts(&run.scripts).with_settings(run.settings.clone())
@@ -131,11 +127,13 @@ impl SavedRun {
         let mut request = RunRequest {
             overrides: self.overrides.clone(),
             until_ns: self.until_ns,
-            inherited: self.expected.as_ref().map(|it| it.lineage).unwrap_or_default(),
-            rules: self.expected.as_ref().map(|it| it.rules.clone()).unwrap_or_default(),
-            role_counts: self.expected.as_ref().and_then(RunResult::known_role_counts),
             ..RunRequest::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule)
         };
+        if let Some(run) = &self.expected {
+            request.inherited = run.lineage;
+            request.rules = run.rules.clone();
+            request.role_counts = run.known_role_counts();
+        }
         self.apply_format(&mut request);
         request
     }
@@ -145,7 +143,8 @@ impl SavedRun {
         self.expected.as_ref().map(RunResult::main_failures).unwrap_or_default()
     }
 
-    /// Returns whether this finding records a misbehaviour of the system under test.
+    /// Returns whether this finding records a misbehaviour of the system under test, rather than a limit or a mistake
+    /// of the test. This is unrelated to the field `bug`, which names a planted bug.
     pub(crate) fn is_of_bug(&self) -> bool {
         self.failures().into_iter().any(Failure::is_of_system)
     }
@@ -154,7 +153,7 @@ impl SavedRun {
     pub(crate) fn lacks_scripts(&self) -> bool {
         !FormatSwitches::of(self.format).has_fault_scripts
             && self.is_of_bug()
-            && self.expected.as_ref().is_some_and(|it| it.scripts.is_empty() && !it.weather.is_empty())
+            && self.expected.as_ref().is_some_and(|run| run.scripts.is_empty() && !run.weather.is_empty())
     }
 
     /// Returns whether this program saved the finding, and contains all code that it ran.
@@ -165,12 +164,12 @@ impl SavedRun {
     /// Returns a message if the replay `outcome` lacks the failure although this same build saved the finding at
     /// `path`. No fix can explain that, so the message names the likely cause.
     pub(crate) fn why_unexplained(&self, path: &Path, outcome: &RunResult) -> Option<String> {
-        let is_repeatable = self.expected.as_ref().is_some_and(|it| !it.is_cut_short());
+        let is_repeatable = self.expected.as_ref().is_some_and(|run| !run.is_cut_short());
         if !self.is_of_bug() || !self.is_of_this_program() || !is_repeatable || self.is_repeated_by(outcome) {
             return None;
         }
-        let then = Attachments::read(path).environment;
-        let cause = match then.and_then(|then| then.differences(&EnvironmentHashes::current())) {
+        let environment = Attachments::read(path).environment;
+        let cause = match environment.and_then(|saved| saved.differences(&EnvironmentHashes::current())) {
             Some(differences) => format!("these environment variables differ: {differences}"),
             None => format!(
                 "the file, a limit or an input was changed, or the run is not deterministic: `determinism` finds \
@@ -189,17 +188,15 @@ impl SavedRun {
     /// event counts even if its text differs, because the claim may have been reworded.
     pub(crate) fn is_repeated_by(&self, outcome: &RunResult) -> bool {
         let Some(expected) = &self.expected else { return false };
-        match (expected.violation(), outcome.violation()) {
-            (Some(stored), Some(now)) => {
-                let is_same_event = (expected.at_ns, expected.events) == (outcome.at_ns, outcome.events);
-                // Such a signature consists only of the check and the words of its claim.
-                let is_worded = matches!(expected.identities()[..], [FailureSignature::Check { .. }]);
-                // A run without a digest lost its process, so its last event is unknown.
-                self.recurs_in(outcome, Tolerance::OtherBuild)
-                    || is_worded && stored.oracle == now.oracle && is_same_event && expected.digest.is_some()
-            }
-            (stored, now) => stored.is_none() && now.is_none(),
-        }
+        let (Some(stored), Some(now)) = (expected.violation(), outcome.violation()) else {
+            return expected.violation().is_none() && outcome.violation().is_none();
+        };
+        // A run without a digest lost its process, so its last event is unknown.
+        let is_same_event =
+            expected.digest.is_some() && (expected.at_ns, expected.events) == (outcome.at_ns, outcome.events);
+        let is_identified_by_claim = matches!(expected.identities()[..], [FailureSignature::Check { .. }]);
+        let is_reworded = is_identified_by_claim && stored.oracle == now.oracle && is_same_event;
+        self.recurs_in(outcome, Tolerance::OtherBuild) || is_reworded
     }
 
     /// Returns whether the run ended like the recorded one. For another build only the times are compared,
@@ -211,12 +208,17 @@ impl SavedRun {
         })
     }
 
-    /// Returns the content of the file.
-    pub(crate) fn text(&self, attachments: Option<Attachments>) -> io::Result<Vec<u8>> {
-        let environment =
-            (attachments.is_some() && self.is_of_this_program()).then(EnvironmentHashes::current);
-        let attachments = Attachments { environment, ..attachments.unwrap_or_default() };
-        let stored = FindingFile { finding: self, attachments };
+    /// Returns the content of the file, for a finding whose story is not loaded from a file.
+    pub(crate) fn text_with_rate(&self, reproduction: Reproduction) -> io::Result<Vec<u8>> {
+        self.text(Some(Attachments { reproduction, ..Attachments::default() }))
+    }
+
+    /// Returns the content of the file. If there are attachments, the environment variables may be added to them.
+    pub(crate) fn text(&self, mut attachments: Option<Attachments>) -> io::Result<Vec<u8>> {
+        if let Some(attachments) = &mut attachments {
+            attachments.environment = self.is_of_this_program().then(EnvironmentHashes::current);
+        }
+        let stored = FindingFile { finding: self, attachments: attachments.unwrap_or_default() };
         Ok(crate::support::pretty(&stored)?.into_bytes())
     }
 
@@ -227,7 +229,7 @@ impl SavedRun {
         self.text_with_baseline(stories, path, Reproduction::default())
     }
 
-    /// Serializes the finding together with its measured reproduction rate.
+    /// Like `text_with_inputs`, and also stores how often similar runs have reproduced the failure.
     pub(crate) fn text_with_baseline(
         &self,
         stories: &Catalog,
@@ -235,15 +237,17 @@ impl SavedRun {
         reproduction: Reproduction,
     ) -> io::Result<Vec<u8>> {
         let programs = stories.hashes(&self.story).cloned();
-        let is_stream = path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|it| !it.is_file());
-        let save = || inputs::save(&self.story, &InputStore::next_to(path)?);
-        // The finding matters more than its inputs.
-        let warn =
-            |error: &_| print_note(format!("{}: its inputs are not recorded: {error}", path.display()));
-        let inputs = (self.profile().is_loaded_from_file() && !is_stream)
-            .then(save)
-            .and_then(|it| it.inspect_err(warn).ok());
-        self.text(Some(Attachments { programs, inputs, ..Attachments::of(reproduction) }))
+        let is_stream =
+            path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|file| !file.is_file());
+        let mut inputs = None;
+        if self.profile().is_loaded_from_file() && !is_stream {
+            match InputStore::next_to(path).and_then(|store| inputs::save(&self.story, &store)) {
+                Ok(manifest_hash) => inputs = Some(manifest_hash),
+                // The finding matters more than its inputs.
+                Err(error) => print_note(format!("{}: its inputs are not recorded: {error}", path.display())),
+            }
+        }
+        self.text(Some(Attachments { programs, inputs, reproduction, environment: None }))
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.
@@ -265,34 +269,27 @@ pub(crate) fn file_name(request: &RunRequest, overrides: &Overrides, until_ns: O
 
 /// Reads the file of a finding, and checks its format.
 pub(crate) fn read_finding<T: DeserializeOwned>(path: &Path) -> Result<T, String> {
-    let shown = path.display();
-    let text = read_text(path).map_err(|error| format!("{shown}: {error}"))?;
-    let value: serde_json::Value = serde_json::from_str(&text).map_err(|error| {
-        format!("{shown}: not JSON ({error}); a replay file is what `fuzz` writes into findings/")
-    })?;
-    match value.get("format").and_then(serde_json::Value::as_u64) {
-        Some(format) if versions::is_readable(format) => {}
-        Some(format) => {
-            let advice = "replay it with the version of Stormglass that wrote it";
-            return Err(format!(
-                "{shown}: format {format}, this version reads format 1 to {FINDING_FORMAT}; {advice}"
-            ));
-        }
-        None => {
-            return Err(format!(
-                "{shown}: not a replay file: its `format` is missing; `fuzz` writes them into findings/"
-            ));
-        }
+    let text = read_text(path).map_err(|error| error.to_string());
+    text.and_then(|text| parse_finding(&text)).map_err(|why| format!("{}: {why}", path.display()))
+}
+
+fn parse_finding<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+    let value: serde_json::Value = serde_json::from_str(text)
+        .map_err(|error| format!("not JSON ({error}); a replay file is what `fuzz` writes into findings/"))?;
+    let format = value.get("format").and_then(serde_json::Value::as_u64);
+    let format =
+        format.ok_or("not a replay file: its `format` is missing; `fuzz` writes them into findings/")?;
+    if !versions::is_readable(format) {
+        let advice = "replay it with the version of Stormglass that wrote it";
+        return Err(format!("format {format}, this version reads format 1 to {FINDING_FORMAT}; {advice}"));
     }
-    let invalid = |error| format!("{shown}: not a replay file: {error}");
-    let Reproduction { failed, tries, .. } =
-        serde_json::from_str::<Attachments>(&text).map_err(invalid)?.reproduction;
+    let invalid = |error| format!("not a replay file: {error}");
+    let attachments: Attachments = serde_json::from_str(text).map_err(invalid)?;
+    let Reproduction { failed, tries, .. } = attachments.reproduction;
     if failed > tries {
-        return Err(format!(
-            "{shown}: its `reproduction` is damaged: {failed} of {tries} tries cannot have failed"
-        ));
+        return Err(format!("its `reproduction` is damaged: {failed} of {tries} tries cannot have failed"));
     }
-    serde_json::from_str(&text).map_err(invalid)
+    serde_json::from_str(text).map_err(invalid)
 }
 
 /// Reads a text file and strips the byte order mark, if there is one.

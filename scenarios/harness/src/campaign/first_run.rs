@@ -1,4 +1,4 @@
-//! Keeps the first run of each story file, so that checking its determinism takes only one more.
+//! Keeps the first run of each story file, so that checking its determinism (`cli/second_run.rs`) takes only one more.
 
 use super::{Campaign, RunRequest};
 use crate::outcome::{RunResult, names_story_file};

@@ -53,7 +53,8 @@ impl WorkerForks {
         attempt: fn(&Story, &RunRequest, ExecutionMode) -> RunAttempt,
     ) -> WorkerForks {
         let has_trials = stories.iter().any(|story| story.threads() == ThreadPolicy::AfterTrial);
-        let output = has_trials.then(HeldOutput::new).and_then(Result::ok);
+        let output = if has_trials { HeldOutput::new().ok() } else { None };
+        // This closure runs in each fork.
         let answer = |request: &[u8]| {
             let ForkRequest::<RunRequest> { request, fork, timeout, memory } =
                 from_bytes(request).expect("the worker writes valid requests");
@@ -96,15 +97,17 @@ impl WorkerForks {
 
     /// Makes a [trial](ExecutionMode::Trial). Its output is dropped if it needs threads, since the next run repeats it.
     fn trial(&mut self, request: &RunRequest) -> RunResult {
+        // Findings of earlier formats always make the trial.
         if request.rules.switches().skips_futile_trials && self.begins_on_threads(&request.story) {
             let violation =
                 Violation::new("refused", "the trial begins", "the story's first step needs threads");
             return mode::ask_for_threads(request.lost(Verdict::Broken, violation));
         }
-        let attempt = self.reusing_fork(request).unwrap_or_else(|| self.attempt(request, ForkMode::Trial));
+        let attempt =
+            self.trial_in_reused_fork(request).unwrap_or_else(|| self.attempt(request, ForkMode::Trial));
         let outcome = self.examine(request, attempt);
         self.passes = if outcome.verdict == Verdict::Holds { self.passes.saturating_add(1) } else { 0 };
-        self.end_output(!mode::needs_threads(&outcome));
+        self.release_output(!mode::needs_threads(&outcome));
         outcome
     }
 
@@ -120,8 +123,11 @@ impl WorkerForks {
 
     /// Makes a trial in a reusable fork. Returns `None` if a new fork must make it instead: reuse has not begun yet, or
     /// the trial has failed in a fork that was used before.
-    fn reusing_fork(&mut self, request: &RunRequest) -> Option<RunAttempt> {
-        let server = self.server().filter(|_| self.passes >= PASSES_BEFORE_REUSE)?;
+    fn trial_in_reused_fork(&mut self, request: &RunRequest) -> Option<RunAttempt> {
+        if self.passes < PASSES_BEFORE_REUSE {
+            return None;
+        }
+        let server = self.server()?;
         let is_new = !server.has_waiting_fork();
         let attempt =
             self.with_forks(request, ForkServer::in_reused_fork, |forks| forks.once(ForkMode::Trial));
@@ -133,15 +139,17 @@ impl WorkerForks {
         if is_new || has_passed {
             return Some(attempt);
         }
-        self.end_output(false);
+        self.release_output(false);
         None
     }
 
-    fn end_output(&self, is_shown: bool) {
+    /// Prints what a trial has printed, or drops it if the trial is repeated.
+    fn release_output(&self, is_shown: bool) {
         // The streams may be closed.
         _ = self.output.as_ref().map(|output| output.end(is_shown));
     }
 
+    /// Calls `act` with a launcher that sends `request` to the fork server through `ask`, and waits for the answer.
     fn with_forks<R>(
         &self,
         request: &RunRequest,
@@ -157,5 +165,5 @@ impl WorkerForks {
     }
 }
 
-/// One of the ways to have the server answer a request.
+/// `ForkServer::in_new_fork` or `ForkServer::in_reused_fork`.
 type AskServer = fn(&ForkServer, Duration, &[u8]) -> Result<Vec<u8>, ForkError>;

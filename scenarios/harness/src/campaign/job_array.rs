@@ -3,36 +3,26 @@
 use super::Shard;
 use super::shard::shard;
 
-/// The environment variable that sets the shard directly, such as `2/4`. It is meant for job
-/// schedulers whose own variables are not recognised.
-const OWN: &str = "STORMGLASS_SHARD";
+/// The environment variable that sets the shard, such as `2/4`, for job schedulers that are not listed below.
+const OWN_SHARD: &str = "STORMGLASS_SHARD";
 
-/// The environment variable that sets the total number of shards, for job schedulers that do not
-/// provide it.
-const PARTS: &str = "STORMGLASS_SHARDS";
+/// The environment variable with the number of shards, for job schedulers that do not provide it.
+const SHARD_COUNT: &str = "STORMGLASS_SHARDS";
 
 /// For each scheduler: the environment variable with a job's index, the index of the first job, and the environment
 /// variable with the number of jobs.
-const JOBS: [(&str, u64, &str); 6] = [
-    // GitLab
-    ("CI_NODE_INDEX", 1, "CI_NODE_TOTAL"),
-    // Buildkite
+const SCHEDULERS: [(&str, u64, &str); 6] = [
+    ("CI_NODE_INDEX", 1, "CI_NODE_TOTAL"), // GitLab
     ("BUILDKITE_PARALLEL_JOB", 0, "BUILDKITE_PARALLEL_JOB_COUNT"),
-    // CircleCI
     ("CIRCLE_NODE_INDEX", 0, "CIRCLE_NODE_TOTAL"),
-    // Azure Pipelines
-    ("SYSTEM_JOBPOSITIONINPHASE", 1, "SYSTEM_TOTALJOBSINPHASE"),
-    // AWS Batch
+    ("SYSTEM_JOBPOSITIONINPHASE", 1, "SYSTEM_TOTALJOBSINPHASE"), // Azure Pipelines
     ("AWS_BATCH_JOB_ARRAY_INDEX", 0, "AWS_BATCH_JOB_ARRAY_SIZE"),
-    // Kubernetes
-    ("JOB_COMPLETION_INDEX", 0, PARTS),
+    ("JOB_COMPLETION_INDEX", 0, SHARD_COUNT), // Kubernetes
 ];
 
-/// A function that looks up an environment variable.
 type JobEnvironment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Returns this job's shard and the name of the environment variable that specifies it, or `None`
-/// if the job is not sharded.
+/// Returns this job's shard, if it has one, and the environment variable that specifies it.
 ///
 /// # Errors
 /// If two environment variables name different shards, or the number of shards is unknown.
@@ -40,11 +30,11 @@ pub(crate) fn shard_of_environment(
     environment: JobEnvironment<'_>,
 ) -> Result<Option<(Shard, &'static str)>, String> {
     let mut found: Vec<(Shard, &'static str)> = Vec::new();
-    if let Some(text) = text(environment, OWN) {
-        found.push((shard(&text).map_err(|error| format!("{OWN}: {error}"))?, OWN));
+    if let Some(text) = text(environment, OWN_SHARD) {
+        found.push((shard(&text).map_err(|error| format!("{OWN_SHARD}: {error}"))?, OWN_SHARD));
     }
     found.extend(slurm(environment)?);
-    for (index, first, total) in JOBS {
+    for (index, first, total) in SCHEDULERS {
         let Some(job) = number(environment, index)? else { continue };
         let Some(of) = number(environment, total)? else {
             return Err(format!(
@@ -52,10 +42,10 @@ pub(crate) fn shard_of_environment(
                  the whole campaign)"
             ));
         };
-        found.push((part(index, job, first, of)?, index));
+        found.push((shard_of_job(index, job, first, of)?, index));
     }
     // Some CI servers number every job, also the only one of its kind.
-    found.retain(|(shard, variable)| shard.of > 1 || *variable == OWN);
+    found.retain(|(shard, variable)| shard.of > 1 || *variable == OWN_SHARD);
     let Some(&(shard, variable)) = found.first() else { return Ok(None) };
     match found.iter().find(|(other, _)| *other != shard) {
         None => Ok(Some((shard, variable))),
@@ -68,13 +58,13 @@ pub(crate) fn shard_of_environment(
 
 /// Returns this task's shard if it is part of a Slurm job array.
 ///
-/// If [`PARTS`] is set, it gives the number of shards, and the task id is the shard index. This is
+/// If [`SHARD_COUNT`] is set, it gives the number of shards, and the task id is the shard index. This is
 /// needed to resubmit a single task, which Slurm describes as an array of size one.
 fn slurm(environment: JobEnvironment<'_>) -> Result<Option<(Shard, &'static str)>, String> {
     const TASK: &str = "SLURM_ARRAY_TASK_ID";
     let Some(task) = number(environment, TASK)? else { return Ok(None) };
-    if let Some(of) = number(environment, PARTS)? {
-        return Ok(Some((part(TASK, task, 1, of)?, TASK)));
+    if let Some(of) = number(environment, SHARD_COUNT)? {
+        return Ok(Some((shard_of_job(TASK, task, 1, of)?, TASK)));
     }
     let read = |name: &str| number(environment, &format!("SLURM_ARRAY_TASK_{name}"));
     let step = read("STEP")?.unwrap_or(1).max(1);
@@ -89,15 +79,14 @@ fn slurm(environment: JobEnvironment<'_>) -> Result<Option<(Shard, &'static str)
     if count < 2 || first > 1 || read("MAX")?.is_some_and(|max| max != last) {
         return Err(format!(
             "{TASK} is {task}, in an array of {count}, which may be only some shards of a campaign; number the tasks from 1 and \
-             set {PARTS} to the number of all shards, or use --shard I/N (1/1 is the whole campaign)"
+             set {SHARD_COUNT} to the number of all shards, or use --shard I/N (1/1 is the whole campaign)"
         ));
     }
-    Ok(Some((part(TASK, task / step, first / step, count)?, TASK)))
+    Ok(Some((shard_of_job(TASK, task / step, first / step, count)?, TASK)))
 }
 
-/// Converts a scheduler's job `number`, which counts from `first`, to one of `of` shards.
-/// `variable` is only used in the error message.
-fn part(variable: &str, number: u64, first: u64, of: u64) -> Result<Shard, String> {
+/// Converts the job `number` in `variable`, which counts from `first`, to one of `of` shards.
+fn shard_of_job(variable: &str, number: u64, first: u64, of: u64) -> Result<Shard, String> {
     match number.checked_sub(first) {
         Some(before) if before < of => Ok(Shard { index: before + 1, of }),
         _ => {

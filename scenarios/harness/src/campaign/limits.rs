@@ -6,7 +6,6 @@ use clap::builder::RangedU64ValueParser;
 
 use crate::support::{bytes, duration};
 
-/// The heading of these options in the help.
 const HEADING: &str = "Resources";
 
 /// Returns the number of cores.
@@ -75,7 +74,9 @@ impl Workers {
         let Limits { timeout, memory, .. } = self.limits;
         let mut words = Vec::from_iter(self.jobs.map(|jobs| format!("--jobs={jobs}")));
         words.extend(timeout.map(|time| format!("--cpu-limit={}s", time.as_secs_f64())));
-        words.extend((memory != Limits::default().memory).then(|| format!("--memory={memory}")));
+        if memory != Limits::default().memory {
+            words.push(format!("--memory={memory}"));
+        }
         words
     }
 

@@ -12,8 +12,7 @@ use crate::support::{Stopwatch, os};
 /// killed campaign can hold the lock a moment longer.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A lock on a state's file, held until it is dropped or its process ends. It uses a separate file, since
-/// every write replaces the state's file.
+/// A lock on a state, held until it is dropped. It has a file of its own, since every write replaces the state's.
 pub(super) struct StateLock {
     state: PathBuf,
     /// `None` where files cannot be locked, for example on some network file systems.
@@ -21,8 +20,7 @@ pub(super) struct StateLock {
 }
 
 impl StateLock {
-    /// Locks the state with this path, which need not exist yet. Returns `None` if another process holds the
-    /// lock.
+    /// Locks a state, which need not exist yet. Returns `None` if another process holds the lock.
     pub(super) fn acquire(state: &Path) -> io::Result<Option<Self>> {
         let path = state.with_extension("lock");
         refuse_link(&path)?;

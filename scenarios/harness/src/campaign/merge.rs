@@ -16,8 +16,7 @@ use crate::support::{CommandError, from_bytes};
 pub(crate) struct ShardResult {
     file: String,
     pub(crate) result: CampaignResult,
-    /// The number of completed runs if the shard is running or was interrupted; `None` if it has
-    /// finished.
+    /// The number of completed runs, if the shard is running or was interrupted.
     unfinished: Option<u64>,
 }
 
@@ -34,8 +33,11 @@ impl ShardResult {
 
     /// Fails if the file is the result of a shard, of which there may be no other copy.
     pub(crate) fn refuse_as_output(path: &Path) -> Result<(), CommandError> {
-        let content = path.is_file().then(|| from_bytes::<Value>(&fs::read(path).ok()?).ok()).flatten();
-        if content.is_some_and(|content| !content["shard"].is_null()) {
+        if path.is_file()
+            && let Ok(text) = fs::read(path)
+            && let Ok(content) = from_bytes::<Value>(&text)
+            && !content["shard"].is_null()
+        {
             return Err(CommandError::usage(format!(
                 "--json {}: this is the result of a shard, so it is not replaced; to print the merged result, put --json after the files",
                 path.display()
@@ -45,14 +47,13 @@ impl ShardResult {
     }
 
     fn shard(&self) -> Shard {
-        self.result.plan.shard.unwrap_or(Shard::WHOLE)
+        self.result.plan.shard_or_whole()
     }
 
-    /// Returns an error unless both shards belong to the same campaign. They must also come from
-    /// the same build, unless `mixed_builds` is set.
+    /// Checks that both shards belong to one campaign and, unless `mixed_builds` is set, to one build.
     fn ensure_same_campaign(&self, first: &Self, mixed_builds: bool) -> Result<(), CommandError> {
         let (own, other) = (&self.result.plan, &first.result.plan);
-        let whole = |plan: &CampaignPlan| CampaignPlan {
+        let shared_options = |plan: &CampaignPlan| CampaignPlan {
             shard: None,
             stormglass: String::new(),
             programs: None,
@@ -60,17 +61,14 @@ impl ShardResult {
             ..plan.clone()
         };
         let (file, first_file) = (&self.file, &first.file);
-        let error = if whole(own) != whole(other) {
+        let error = if shared_options(own) != shared_options(other) {
             format!(
                 "{file} and {first_file} are shards of different campaigns.\n\
                  The stories, --from, --seeds, --time, --cpu, --bug, --setting, --coverage, --strategy and --schedule must be the same."
             )
         } else if self.shard().of != first.shard().of {
-            let of = first.shard().of;
-            format!(
-                "{file} belongs to a campaign in {} shards, {first_file} to one in {of} shards",
-                self.shard().of
-            )
+            let (of, first_of) = (self.shard().of, first.shard().of);
+            format!("{file} belongs to a campaign in {of} shards, {first_file} to one in {first_of} shards")
         } else if own.stormglass != other.stormglass && !mixed_builds {
             format!(
                 "{file} and {first_file} come from different builds, {} and {}.\n\
@@ -112,51 +110,53 @@ fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
 /// # Errors
 /// If they are shards of different campaigns, or one occurs twice.
 pub(crate) fn merge(parts: &[ShardResult], mixed_builds: bool) -> Result<CampaignResult, CommandError> {
-    let first = parts.first().ok_or_else(|| CommandError::usage("no results to merge"))?;
-    let mut present: BTreeMap<Shard, &ShardResult> = BTreeMap::new();
-    for part in parts {
-        part.ensure_same_campaign(first, mixed_builds)?;
-        if !part.result.is_complete() && part.unfinished.is_none() {
-            let text =
-                format!("{}: a merged result in which shards are missing; merge its shards", part.file);
-            return Err(CommandError::Usage(text));
-        }
-        match present.get(&part.shard()) {
-            // Prefer a shard's final result to its state file. Both exist if the shard was killed
-            // just after writing the result.
-            Some(known) if known.unfinished.is_none() && part.unfinished.is_some() => {}
-            // An interrupted shard leaves a result and a state.
-            Some(known) if part.unfinished.is_some() && known.unfinished >= part.unfinished => {}
-            Some(known) if known.unfinished.is_none() => {
-                let text = format!("{}: shard {} occurs twice", part.file, part.shard());
-                return Err(CommandError::Usage(text));
-            }
-            _ => _ = present.insert(part.shard(), part),
-        }
-    }
-    let mut merged: Option<CampaignResult> = None;
-    for part in present.values() {
-        let Some(sum) = &mut merged else {
-            merged = Some(part.result.clone());
-            continue;
-        };
-        sum.plan.stormglass = both_builds(&sum.plan.stormglass, &part.result.plan.stormglass);
-        sum.corpus_skipped.extend(part.result.corpus_skipped.clone());
-        sum.cpu_ms += part.result.cpu_ms;
-        for (tally, other) in sum.stories.iter_mut().zip(&part.result.stories) {
+    let shards = best_of_each_shard(parts, mixed_builds)?;
+    let mut results = shards.values().map(|part| &part.result);
+    let first = results.next().ok_or_else(|| CommandError::usage("no results to merge"))?;
+    let CampaignResult { mut plan, mut stories, mut cpu_ms, mut corpus_skipped, .. } = first.clone();
+    for result in results {
+        plan.stormglass = both_builds(&plan.stormglass, &result.plan.stormglass);
+        corpus_skipped.extend(result.corpus_skipped.clone());
+        cpu_ms += result.cpu_ms;
+        for (tally, other) in stories.iter_mut().zip(&result.stories) {
             tally.merge(other);
         }
     }
-    let CampaignResult { plan, stories, cpu_ms, corpus_skipped, .. } =
-        merged.unwrap_or_else(|| first.result.clone());
-    let of = first.shard().of;
-    let missing = (1..=of).map(|index| Shard { index, of }).filter(|shard| !present.contains_key(shard));
-    let unfinished = present.iter().filter_map(|(shard, part)| Some((*shard, part.unfinished?)));
-    let sum = CampaignResult::new(CampaignPlan { shard: None, ..plan }, stories, cpu_ms);
-    let is_nondeterministic = present.values().any(|part| part.result.is_nondeterministic);
-    let coverage =
-        present.values().filter_map(|part| part.result.coverage.clone()).reduce(SourceCoverage::merged);
-    // `without` records the missing and unfinished shards, which keep the campaign from passing.
-    Ok(CampaignResult { corpus_skipped, coverage, is_nondeterministic, ..sum }
-        .without(missing.collect(), unfinished.collect()))
+    let of = plan.shard_or_whole().of;
+    let missing = (1..=of).map(|index| Shard { index, of }).filter(|shard| !shards.contains_key(shard));
+    let unfinished = shards.iter().filter_map(|(shard, part)| Some((*shard, part.unfinished?)));
+    let coverages = shards.values().filter_map(|part| part.result.coverage.clone());
+    let merged = CampaignResult {
+        corpus_skipped,
+        coverage: coverages.reduce(SourceCoverage::merged),
+        is_nondeterministic: shards.values().any(|part| part.result.is_nondeterministic),
+        ..CampaignResult::new(CampaignPlan { shard: None, ..plan }, stories, cpu_ms)
+    };
+    Ok(merged.lacking_shards(missing.collect(), unfinished.collect()))
+}
+
+/// Chooses the file with the most progress for each shard. An interrupted shard leaves both a result and a state, and
+/// so does one that was killed just after writing its final result.
+fn best_of_each_shard(
+    parts: &[ShardResult],
+    mixed_builds: bool,
+) -> Result<BTreeMap<Shard, &ShardResult>, CommandError> {
+    let mut best: BTreeMap<Shard, &ShardResult> = BTreeMap::new();
+    for part in parts {
+        let invalid = |why: &str| Err(CommandError::Usage(format!("{}: {why}", part.file)));
+        part.ensure_same_campaign(&parts[0], mixed_builds)?;
+        if !part.result.is_complete() && part.unfinished.is_none() {
+            return invalid("a merged result in which shards are missing; merge its shards");
+        }
+        if let Some(chosen) = best.get(&part.shard()) {
+            match (chosen.unfinished, part.unfinished) {
+                (None, None) => return invalid(&format!("shard {} occurs twice", part.shard())),
+                (None, Some(_)) => continue,
+                (Some(chosen_runs), Some(runs)) if chosen_runs >= runs => continue,
+                (Some(_), _) => {}
+            }
+        }
+        best.insert(part.shard(), part);
+    }
+    Ok(best)
 }

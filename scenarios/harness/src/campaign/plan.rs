@@ -19,7 +19,6 @@ pub(crate) struct CampaignPlan {
     /// A hash of the environment variables that the story files use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) variables: Option<String>,
-    /// The names of the stories.
     #[serde(rename = "names")]
     pub(crate) stories: Vec<String>,
     /// The first seed.
@@ -39,7 +38,6 @@ pub(crate) struct CampaignPlan {
     /// The name of the planted bug.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) bug: Option<String>,
-    /// The schedules of the seeds.
     pub(crate) schedule: Schedules,
     /// The fault strategies of the seeds.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -56,10 +54,15 @@ impl CampaignPlan {
     /// Returns the `n`th run of this shard: the index of its story, and its seed. Each seed runs in all
     /// stories before the next one, so that a campaign that is cut short has run each story about as often.
     pub(crate) fn run(&self, n: u64) -> Option<(usize, u64)> {
-        let (stories, shard) = (self.stories.len() as u64, self.shard.unwrap_or(Shard::WHOLE));
-        let (round, story) = (n.checked_div(stories)?, n.checked_rem(stories)?);
-        let seed = shard.nth(round).filter(|seed| *seed < self.seeds.unwrap_or(u64::MAX))?;
-        Some((usize::try_from(story).ok()?, self.from.wrapping_add(seed)))
+        let stories = self.stories.len() as u64;
+        let round = n.checked_div(stories)?;
+        let offset =
+            self.shard_or_whole().nth(round).filter(|offset| *offset < self.seeds.unwrap_or(u64::MAX))?;
+        Some(((n % stories) as usize, self.from.wrapping_add(offset)))
+    }
+
+    pub(super) fn shard_or_whole(&self) -> Shard {
+        self.shard.unwrap_or(Shard::WHOLE)
     }
 
     pub(super) fn setting_rules(&self) -> SettingRules {
@@ -78,7 +81,7 @@ impl CampaignPlan {
 
     /// Returns the number of runs of this shard, unless only time ends the campaign.
     pub(crate) fn total(&self) -> Option<u64> {
-        let seeds = self.shard.unwrap_or(Shard::WHOLE).of_seeds(self.seeds?);
+        let seeds = self.shard_or_whole().of_seeds(self.seeds?);
         Some(seeds.saturating_mul(self.stories.len() as u64))
     }
 }
@@ -90,16 +93,9 @@ pub(super) mod tests {
     pub(crate) fn plan() -> CampaignPlan {
         CampaignPlan {
             stormglass: super::super::build().into(),
-            programs: None,
-            variables: None,
-            cpu_budget_ms: None,
             stories: vec!["kv/x".into(), "kv/y".into()],
             from: 10,
             seeds: Some(3),
-            time_ms: None,
-            shard: None,
-            bug: None,
-            schedule: Schedules::Portfolio,
             ..CampaignPlan::default()
         }
     }

@@ -1,12 +1,16 @@
-//! Distributes runs over worker processes, and replaces the workers that die. Campaigns, shrinking and most commands
-//! make their runs here.
+//! Distributes the runs of any command over worker processes, and replaces the workers that die.
+//!
+//! A worker answers each request before it takes the next. So if it dies, its oldest unanswered request is the cause,
+//! and the others go to other workers. After a kill from outside, for example for lack of memory, that request runs
+//! once more while no other is running, and only a second kill is its result.
 
 use std::cell::Cell;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use super::exit_status::{self, ExitCause};
@@ -18,15 +22,13 @@ use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
 use crate::support::{Stopwatch, interrupt, print_wrapped_note};
 
-/// The number of requests that a worker holds: one in progress, and the next one, so that it never waits for the
-/// parent.
+/// A worker holds the request in progress and the next one, so that it never waits for the parent.
 const REQUESTS_PER_WORKER: usize = 2;
 
 /// The interval at which the parent checks for workers that hang, while no worker answers.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The maximum real time counted between two checks. A longer gap means that this process was suspended, and
-/// its workers with it.
+/// The maximum real time counted between two checks. After a longer gap, this process and its workers were suspended.
 const MAX_CHECK_GAP: Duration = Duration::from_secs(1);
 
 /// Runs requests in a number of worker processes.
@@ -40,8 +42,8 @@ pub struct Pool {
     shows_output: bool,
     /// Whether the stdout of the code under test goes to stdout instead of stderr.
     keeps_streams: bool,
-    /// The number of workers that were started.
-    started: u64,
+    /// The id of the worker that was started last. Ids count from 1.
+    last_id: u64,
     /// The total CPU time of the completed runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
     /// The CPU time of the completed runs, divided by the number of workers that ran in parallel.
@@ -50,35 +52,39 @@ pub struct Pool {
     returned: VecDeque<RunRequest>,
     /// Requests whose worker was killed from outside. Each is run again while no other request is running.
     to_retry: VecDeque<RunRequest>,
-    /// The id of the worker that is running a request from `to_retry`.
-    retrying: Option<u64>,
+    /// Whether a request from `to_retry` is running.
+    is_retrying: bool,
     last_check: Stopwatch,
     events: Receiver<WorkerEvent>,
     sender: Sender<WorkerEvent>,
 }
 
-impl Pool {
-    pub(crate) fn new(max_workers: usize, limits: Limits) -> Pool {
+impl Limits {
+    /// Creates a pool of workers with these limits.
+    #[doc(hidden)]
+    pub fn pool(self, max_workers: usize) -> Pool {
         let (sender, events) = channel();
         Pool {
             workers: BTreeMap::new(),
             max_workers: max_workers.max(1),
-            limits,
+            limits: self,
             program: None,
             shows_output: false,
             keeps_streams: false,
-            started: 0,
+            last_id: 0,
             cpu_seconds: Rc::default(),
             cpu_per_worker: Rc::default(),
             returned: VecDeque::new(),
             to_retry: VecDeque::new(),
-            retrying: None,
+            is_retrying: false,
             last_check: Stopwatch::start(),
             events,
             sender,
         }
     }
+}
 
+impl Pool {
     /// Shows the output of the code under test on stderr.
     pub(crate) fn with_output(self) -> Pool {
         Pool { shows_output: true, ..self }
@@ -94,8 +100,7 @@ impl Pool {
         Pool { program: program.map(Path::to_owned), ..self }
     }
 
-    /// Returns a counter of the CPU time that runs have taken, in seconds. It can be read while the
-    /// pool runs requests.
+    /// Returns a counter of the runs' CPU seconds, which can be read while the pool runs requests.
     pub(crate) fn cpu_seconds(&self) -> Rc<Cell<f64>> {
         self.cpu_seconds.clone()
     }
@@ -112,7 +117,7 @@ impl Pool {
         costs
     }
 
-    /// Runs the requests that `next` returns, until it returns `None` and every request has an outcome.
+    /// Runs the requests from `next` and passes each outcome to `done`, until none is left or in flight.
     ///
     /// `next` is called again after each outcome, so it may return another request after `None`.
     /// If the command has caught a signal, this fails without waiting for the runs in flight.
@@ -132,8 +137,7 @@ impl Pool {
         done: &mut dyn FnMut(&RunRequest, RunResult),
         is_cancelled: &dyn Fn() -> bool,
     ) -> io::Result<()> {
-        // The largest number of workers that were busy at once.
-        let mut busy = 1;
+        let mut most_busy = 1;
         loop {
             self.stop_if_interrupted()?;
             if is_cancelled() {
@@ -141,27 +145,28 @@ impl Pool {
                 return Ok(());
             }
             self.assign(next)?;
-            busy = busy.max(self.workers.values().filter(|worker| !worker.is_idle()).count());
-            let before = self.cpu_seconds.get();
-            let waiting = self.returned.len() + self.to_retry.len();
-            // A worker that accepts no requests is about to be removed; its replacement may get some.
-            if waiting == 0
-                && self.workers.values().all(|worker| worker.is_idle() && worker.accepts_requests())
-            {
+            if self.is_finished() {
                 return Ok(());
             }
-            match self.events.recv_timeout(CHECK_INTERVAL) {
-                Ok(event) => self.handle(event, done)?,
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Err(io::Error::other("every worker is gone")),
+            most_busy = most_busy.max(self.workers.values().filter(|worker| !worker.is_idle()).count());
+            let cpu_before = self.cpu_seconds.get();
+            // The pool holds a sender, so the only error is a timeout.
+            if let Ok(event) = self.events.recv_timeout(CHECK_INTERVAL) {
+                self.handle(event, done)?;
             }
             while let Ok(event) = self.events.try_recv() {
                 self.handle(event, done)?;
             }
             self.check_workers(done)?;
-            let share = Duration::from_secs_f64((self.cpu_seconds.get() - before) / busy as f64);
+            let share = Duration::from_secs_f64((self.cpu_seconds.get() - cpu_before) / most_busy as f64);
             self.cpu_per_worker.update(|sum| sum + share);
         }
+    }
+
+    fn is_finished(&self) -> bool {
+        // A worker that accepts no requests is about to be removed; its replacement may get some.
+        let is_waiting = |worker: &WorkerProcess| worker.is_idle() && worker.accepts_requests();
+        self.returned.is_empty() && self.to_retry.is_empty() && self.workers.values().all(is_waiting)
     }
 
     fn stop_if_interrupted(&mut self) -> io::Result<()> {
@@ -172,66 +177,67 @@ impl Pool {
 
     /// Gives requests to the workers that hold the fewest. Starts another worker before a request has to wait.
     fn assign(&mut self, next: &mut dyn FnMut(u64) -> Option<RunRequest>) -> io::Result<()> {
-        if self.retrying.is_some() || !self.to_retry.is_empty() {
+        if self.is_retrying || !self.to_retry.is_empty() {
             return self.assign_retry();
         }
-        loop {
-            let able = self.workers.iter().filter(|(_, worker)| worker.accepts_requests());
-            let least = able.map(|(id, worker)| (worker.requests(), *id)).min();
-            // Prefer an idle worker, then a new one (`None`), then a busy one with room in its queue.
-            let chosen = match least {
-                Some((0, id)) => Some(id),
-                _ if self.workers.len() < self.max_workers => None,
-                Some((requests, id)) if requests < REQUESTS_PER_WORKER => Some(id),
-                _ => return Ok(()),
-            };
-            let id = chosen.unwrap_or(self.started + 1);
-            let Some(request) = self.returned.pop_front().or_else(|| next(id)) else { return Ok(()) };
-            let chosen = chosen.map_or_else(|| self.start_worker(), Ok)?;
-            if let Some(worker) = self.workers.get_mut(&chosen) {
-                worker.give(request)?;
-            }
+        while let Some(id) = self.choose_worker()
+            && let Some(request) = self.returned.pop_front().or_else(|| next(id))
+        {
+            self.worker(id)?.give(request)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the id of an idle worker, or else of one to be started, or else of one with room in its queue.
+    fn choose_worker(&self) -> Option<u64> {
+        let accepting = self.workers.iter().filter(|(_, worker)| worker.accepts_requests());
+        match accepting.map(|(id, worker)| (worker.unanswered(), *id)).min() {
+            Some((0, id)) => Some(id),
+            _ if self.workers.len() < self.max_workers => Some(self.last_id + 1),
+            Some((unanswered, id)) if unanswered < REQUESTS_PER_WORKER => Some(id),
+            _ => None,
         }
     }
 
     /// Runs a request again in a new process, as soon as all workers are idle.
     fn assign_retry(&mut self) -> io::Result<()> {
-        if self.retrying.is_some() || !self.workers.values().all(WorkerProcess::is_idle) {
+        if self.is_retrying || !self.workers.values().all(WorkerProcess::is_idle) {
             return Ok(());
         }
         let Some(request) = self.to_retry.pop_front() else { return Ok(()) };
         self.workers.clear();
-        let id = self.start_worker()?;
-        self.retrying = Some(id);
-        if let Some(worker) = self.workers.get_mut(&id) {
-            worker.give(request)?;
-        }
+        self.worker(self.last_id + 1)?.give(request)?;
+        self.is_retrying = true;
         Ok(())
     }
 
-    fn start_worker(&mut self) -> io::Result<u64> {
-        self.started += 1;
-        let id = self.started;
-        let program = self.program.clone().map_or_else(program::file, Ok)?;
-        let worker = WorkerProcess::start(id, &program, self.limits, &self.sender, self.cpu_seconds.clone())?;
-        self.workers.insert(id, worker);
-        Ok(id)
+    /// Returns the worker with this id, which is started if it does not exist yet.
+    fn worker(&mut self, id: u64) -> io::Result<&mut WorkerProcess> {
+        match self.workers.entry(id) {
+            Entry::Occupied(entry) => Ok(entry.into_mut()),
+            Entry::Vacant(entry) => {
+                self.last_id = id;
+                let program = self.program.clone().map_or_else(program::file, Ok)?;
+                let cpu_seconds = self.cpu_seconds.clone();
+                Ok(entry.insert(WorkerProcess::start(id, &program, self.limits, &self.sender, cpu_seconds)?))
+            }
+        }
     }
 
     fn handle(&mut self, event: WorkerEvent, done: &mut dyn FnMut(&RunRequest, RunResult)) -> io::Result<()> {
         self.stop_if_interrupted()?;
         self.show(&event);
-        let id = event.worker();
-        let Some(worker) = self.workers.get_mut(&id) else { return Ok(()) };
+        let Some(worker) = self.workers.get_mut(&event.worker()) else { return Ok(()) };
         if let Some((request, outcome)) = worker.handle(event)? {
-            self.retrying = None;
+            self.is_retrying = false;
             done(&request, outcome);
         }
         Ok(())
     }
 
     fn show(&self, event: &WorkerEvent) {
-        if let Some(text) = event.output().filter(|_| self.shows_output) {
+        let Some(text) = event.output() else { return };
+        if self.shows_output {
             // The stream may be closed.
             _ = match event {
                 WorkerEvent::Stdout(..) if self.keeps_streams => writeln!(io::stdout(), "{text}"),
@@ -240,8 +246,7 @@ impl Pool {
         }
     }
 
-    /// Ends the workers and shows their remaining output, which comes through another pipe than the results
-    /// and may lag behind.
+    /// Ends the workers and shows their remaining output, which has its own pipe and may lag behind the results.
     pub fn finish_output(mut self) {
         self.workers.values_mut().for_each(WorkerProcess::dismiss);
         while !self.workers.values().all(WorkerProcess::is_closed) {
@@ -253,8 +258,7 @@ impl Pool {
         }
     }
 
-    /// Kills the workers that hang. Turns the end of a process into the outcome of the request that was in
-    /// progress.
+    /// Kills the workers that hang, and turns the end of a process into the outcome of its request.
     fn check_workers(&mut self, done: &mut dyn FnMut(&RunRequest, RunResult)) -> io::Result<()> {
         let passed = std::mem::replace(&mut self.last_check, Stopwatch::start()).elapsed().min(MAX_CHECK_GAP);
         for worker in self.workers.values_mut() {
@@ -264,7 +268,7 @@ impl Pool {
             self.workers.iter().filter(|(_, worker)| worker.has_ended()).map(|(id, _)| *id).collect();
         for id in ended {
             let Some(worker) = self.workers.remove(&id) else { continue };
-            let was_retrying = self.retrying.take().is_some();
+            let was_retrying = std::mem::take(&mut self.is_retrying);
             let (lost, returned) = worker.finish(was_retrying)?;
             self.returned.extend(returned);
             match lost {
@@ -287,34 +291,7 @@ impl Pool {
     }
 }
 
-/// Measures the total CPU time of a campaign's runs, including those made before it was resumed.
-pub(super) struct CpuClock {
-    seconds: Rc<Cell<f64>>,
-    before: f64,
-    earlier_ms: u64,
-}
-
-impl CpuClock {
-    /// Starts the clock at `earlier_ms`.
-    pub(super) fn start(pool: &Pool, earlier_ms: u64) -> CpuClock {
-        let seconds = pool.cpu_seconds();
-        CpuClock { before: seconds.get(), seconds, earlier_ms }
-    }
-
-    /// Returns the CPU time used so far, in milliseconds.
-    pub(super) fn read(&self) -> u64 {
-        self.earlier_ms + ((self.seconds.get() - self.before) * 1e3) as u64
-    }
-}
-
-impl Limits {
-    /// Creates a pool of workers with these limits.
-    #[doc(hidden)]
-    pub fn pool(self, workers: usize) -> Pool {
-        Pool::new(workers, self)
-    }
-}
-
+// These constructors are here because `limits.rs` must not import this file.
 impl Workers {
     #[doc(hidden)]
     pub fn pool(self) -> Pool {

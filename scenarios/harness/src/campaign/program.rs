@@ -1,5 +1,4 @@
-//! Finds the file of the running program and identifies its build, so that a finding can tell whether the code has
-//! changed.
+//! Finds and identifies the running program, so that a finding can tell whether the code has changed.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -57,8 +56,7 @@ pub(super) fn both_builds(first: &str, second: &str) -> String {
     }
 }
 
-/// Derives a first seed from a text. It is stable across versions, and small enough for JSON readers that use
-/// floats.
+/// Derives a first seed from a text. It is stable across versions, and small enough for JSON readers with floats.
 pub fn seed_of(text: &str) -> u64 {
     hash(text.as_bytes()).unwrap_or_default() >> 12
 }

@@ -7,8 +7,7 @@ use super::limits::Limits;
 use crate::support::os;
 use crate::support::test_program::pass_arguments;
 
-/// Begins every message from a worker on stdout. The code under test may print to stdout, too, even without a
-/// newline.
+/// Begins every message from a worker on stdout, where the code under test may print too, even without a newline.
 pub(super) const MARK: &str = "\u{1}stormglass ";
 
 /// A worker sends this first. If it exits without having sent it, it has failed to start.
@@ -34,7 +33,9 @@ pub(super) fn command(program: &Path, limits: Limits) -> Command {
     arguments.extend(["worker".into(), format!("--memory={}", limits.memory).into()]);
     // `--patience` is the former name of `--cpu-limit`. The worker may be an older build that knows only this name.
     arguments.extend(limits.timeout.map(|time| format!("--patience={}ms", time.as_millis().max(1)).into()));
-    arguments.extend(limits.any_addresses.then(|| "--any-addresses".into()));
+    if limits.any_addresses {
+        arguments.push("--any-addresses".into());
+    }
     let mut command = Command::new(program);
     pass_arguments(&mut command, &arguments);
     // Tell the worker where to record what it reads from the host, and which recorded inputs to replay.

@@ -22,14 +22,15 @@ impl FailureRate {
     /// Parses `FAILED/RUNS`.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (failed, runs) = text.split_once('/')?;
-        Some(Self { failed: failed.parse().ok()?, runs: runs.parse().ok()? }).filter(|it| it.is_possible())
+        let rate = Self { failed: failed.parse().ok()?, runs: runs.parse().ok()? };
+        rate.is_possible().then_some(rate)
     }
 
     pub(super) fn is_possible(self) -> bool {
         self.failed <= self.runs && self.runs > 0
     }
 
-    /// Returns the least number of failures in `runs` runs that is clearly above this rate.
+    /// Returns the least number of failures in `runs` runs that is clearly above this rate, by binary search.
     pub(crate) fn rejected_from(self, runs: u64) -> Option<u64> {
         let is_rejected = |failed| Self { failed, runs }.is_clearly_above(self);
         let mut accepted = 0;
@@ -45,11 +46,14 @@ impl FailureRate {
         Some(rejected)
     }
 
+    fn failed_and_passed(self) -> (f64, f64) {
+        (self.failed as f64, (self.runs - self.failed) as f64)
+    }
+
     /// Returns whether this rate is clearly above `earlier`, by Fisher's one-sided exact test.
     pub(super) fn is_clearly_above(self, earlier: Self) -> bool {
-        let [failed, passed, failed_before, passed_before] =
-            [self.failed, self.runs - self.failed, earlier.failed, earlier.runs - earlier.failed]
-                .map(|it| it as f64);
+        let (failed, passed) = self.failed_and_passed();
+        let (failed_before, passed_before) = earlier.failed_and_passed();
         if failed * passed_before <= MIN_ODDS_RATIO * failed_before * passed {
             return false;
         }

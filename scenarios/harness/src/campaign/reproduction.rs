@@ -1,5 +1,4 @@
-//! Stores how often runs similar to a finding (*tries*) failed before a fix, and computes how many must pass to confirm
-//! the fix.
+//! Stores how often runs similar to a finding (*tries*) failed before a fix, and how many must pass to confirm it.
 
 use std::collections::BTreeSet;
 
@@ -12,8 +11,7 @@ const RISK: f64 = 0.01;
 /// edit may make a bug rarer without fixing it.
 const MARGIN: f64 = 3.0;
 
-/// How often a finding's failure reproduces, stored under the JSON key `reproduction`. The default
-/// value means that the rate was not measured.
+/// How often a finding's failure reproduces. The default value means that this was not measured.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reproduction {
     /// How many of the `tries` runs reproduced the finding's failure.
@@ -29,8 +27,7 @@ impl Reproduction {
         self.tries == 0
     }
 
-    /// Returns how many similar runs must pass before the failure counts as fixed, or `None` if the
-    /// measurement never reproduced it.
+    /// Returns how many tries must pass to show a fix, or `None` if none has ever reproduced the failure.
     pub(crate) fn needed_tries(&self) -> Option<u64> {
         // Adding 2 to the number of tries keeps a tiny sample from giving a rate of 100 %.
         let rate = self.failed as f64 / (self.tries as f64 + 2.0) / MARGIN;

@@ -13,7 +13,6 @@ pub(crate) struct Shard {
 }
 
 impl Shard {
-    /// The whole campaign.
     pub(crate) const WHOLE: Shard = Shard { index: 1, of: 1 };
 
     /// Returns the index, among all seeds of the campaign, of this shard's `n`th seed. Both count from 0.

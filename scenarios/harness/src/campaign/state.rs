@@ -8,19 +8,18 @@ use std::time::Duration;
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use stormglass_sim::inputs::hash;
 
-use super::format::{FORMAT, ensure_known, first_format};
+use super::format::{self, FORMAT, first_format};
 use super::{CampaignPlan, CampaignResult, StoryCost, StoryTally, TimeSpent, Timer, write_atomically};
 use crate::story::Story;
-use crate::support::{CommandError, Stopwatch, from_bytes};
+use crate::support::{CommandError, Stopwatch};
 
 /// Real time between two writes of the state.
 const SAVE_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The runs of a plan that are done, and their tallies.
-#[derive(Debug, Serialize, Deserialize)]
+/// The runs that are done, and their tallies. Runs are numbered as in [`CampaignPlan::run`], and end in any order.
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct CampaignState {
     #[serde(default = "first_format")]
     format: u32,
@@ -46,33 +45,18 @@ pub(super) struct CampaignState {
     pub(super) corpus: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) corpus_skipped: BTreeMap<String, String>,
-    #[serde(skip, default = "Timer::start")]
-    pub(super) timer: Timer,
-    /// The time since the state was last written.
     #[serde(skip)]
-    saved: Option<Stopwatch>,
+    pub(super) timer: Timer,
+    #[serde(skip)]
+    since_saved: Option<Stopwatch>,
 }
 
 impl CampaignState {
     pub(super) fn new(plan: CampaignPlan, tallies: Vec<StoryTally>, corpus: Option<PathBuf>) -> Self {
-        Self {
-            format: FORMAT,
-            plan,
-            story_cpu_ms: vec![0; tallies.len()],
-            tallies,
-            below: 0,
-            beyond: BTreeSet::new(),
-            spent: Duration::ZERO,
-            spent_cpu: Duration::ZERO,
-            cpu_ms: 0,
-            corpus,
-            corpus_skipped: BTreeMap::new(),
-            timer: Timer::start(),
-            saved: None,
-        }
+        let story_cpu_ms = vec![0; tallies.len()];
+        Self { format: FORMAT, plan, tallies, story_cpu_ms, corpus, ..Self::default() }
     }
 
-    /// Returns the result of the runs so far.
     pub(super) fn result(&self) -> CampaignResult {
         let result = CampaignResult::new(self.plan.clone(), self.tallies.clone(), self.cpu_ms);
         CampaignResult {
@@ -92,21 +76,18 @@ impl CampaignState {
 
     /// Reads the state of an interrupted campaign, to continue it.
     pub(super) fn load(path: &Path) -> Result<Self, CommandError> {
-        let shown = path.display();
-        let text = fs::read(path).map_err(|error| CommandError::usage(format!("{shown}: {error}")))?;
-        let mut state = Self::read(&text).map_err(|error| {
-            CommandError::usage(format!("{shown}: not the state of a campaign ({error}); remove it"))
-        })?;
+        let invalid = |why| CommandError::usage(format!("{}: {why}", path.display()));
+        let text = fs::read(path).map_err(|error| invalid(error.to_string()))?;
+        let mut state = Self::read(&text)
+            .map_err(|error| invalid(format!("not the state of a campaign ({error}); remove it")))?;
         // Earlier versions saved only the time of the runs.
         let cpu = state.spent_cpu.max(Duration::from_millis(state.cpu_ms));
         state.timer = Timer::start_at(TimeSpent { real: state.spent, cpu });
         Ok(state)
     }
 
-    /// Reads a state from the content of its file.
     pub(super) fn read(content: &[u8]) -> Result<Self, String> {
-        ensure_known(&from_bytes::<Value>(content).map_err(|error| error.to_string())?)?;
-        let state: Self = from_bytes(content).map_err(|error| error.to_string())?;
+        let state: Self = format::parse(content)?;
         if state.plan.matches(&state.tallies) && state.tallies.iter().all(StoryTally::is_consistent) {
             Ok(state)
         } else {
@@ -115,7 +96,7 @@ impl CampaignState {
     }
 
     /// Returns an endless iterator over the indices of the runs that are not done.
-    pub(super) fn open_runs(&self) -> impl Iterator<Item = u64> + use<> {
+    pub(super) fn remaining_runs(&self) -> impl Iterator<Item = u64> + use<> {
         let done = self.beyond.clone();
         (self.below..).filter(move |n| !done.contains(n))
     }
@@ -125,8 +106,7 @@ impl CampaignState {
         self.below + self.beyond.len() as u64
     }
 
-    /// Marks the `n`th run as done.
-    pub(super) fn finish(&mut self, n: u64) {
+    pub(super) fn mark_done(&mut self, n: u64) {
         self.beyond.insert(n);
         while self.beyond.remove(&self.below) {
             self.below += 1;
@@ -135,28 +115,24 @@ impl CampaignState {
 
     /// Returns what the runs of each story have taken so far. Their CPU time stands in for their real time.
     pub(super) fn costs(&self, stories: &[Story]) -> Vec<StoryCost> {
-        // Only a story file has a second run, which checks its determinism.
         let cost = |index: usize| {
             let cpu = Duration::from_millis(self.story_cpu_ms.get(index).copied().unwrap_or(0));
             StoryCost {
                 runs: self.tallies[index].runs,
                 total: TimeSpent { real: cpu, cpu },
+                // Only a story file has a second run, which checks its determinism.
                 has_second_run: stories[index].profile().is_loaded_from_file(),
             }
         };
         (0..stories.len()).map(cost).collect()
     }
 
-    /// Writes the state, unless that was done a moment ago.
-    pub(super) fn save_regularly(&mut self, path: &Path) -> io::Result<()> {
-        if self.saved.is_some_and(|saved| saved.elapsed() < SAVE_INTERVAL) {
-            return Ok(());
-        }
-        self.save(path)
+    pub(super) fn is_save_due(&self) -> bool {
+        self.since_saved.is_none_or(|since| since.elapsed() >= SAVE_INTERVAL)
     }
 
     pub(super) fn save(&mut self, path: &Path) -> io::Result<()> {
-        self.saved = Some(Stopwatch::start());
+        self.since_saved = Some(Stopwatch::start());
         let spent = self.timer.read();
         self.spent = spent.real;
         self.spent_cpu = spent.cpu;
@@ -198,12 +174,13 @@ mod tests {
         let path = file(folder.path(), &plan()).unwrap();
         let mut state = CampaignState::new(plan(), tallies(&["kv/x", "kv/y"]), None);
         for n in [0, 1, 3] {
-            state.finish(n);
+            state.mark_done(n);
         }
-        state.save_regularly(&path).unwrap();
+        assert!(state.is_save_due());
+        state.save(&path).unwrap();
         assert_eq!(all(folder.path()), std::slice::from_ref(&path));
         let state = CampaignState::load(&path).unwrap();
-        assert_eq!((state.open_runs().take(3).collect(), state.done()), (vec![2, 4, 5], 3));
+        assert_eq!((state.remaining_runs().take(3).collect(), state.done()), (vec![2, 4, 5], 3));
     }
 
     fn tallies(names: &[&'static str]) -> Vec<StoryTally> {

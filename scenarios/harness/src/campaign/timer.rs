@@ -22,11 +22,16 @@ fn time_of_runs() -> Duration {
     Duration::from_micros(RUN_MICROS.load(Relaxed))
 }
 
-/// The time that some work takes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TimeSpent {
     pub(crate) real: Duration,
     pub(crate) cpu: Duration,
+}
+
+impl TimeSpent {
+    pub(super) fn saturating_sub(self, other: Self) -> Self {
+        Self { real: self.real.saturating_sub(other.real), cpu: self.cpu.saturating_sub(other.cpu) }
+    }
 }
 
 impl Add for TimeSpent {
@@ -46,6 +51,12 @@ pub(crate) struct Timer {
     own_before: Duration,
     runs_before: Duration,
     children_before: Duration,
+}
+
+impl Default for Timer {
+    fn default() -> Timer {
+        Timer::start()
+    }
 }
 
 impl Timer {

@@ -7,7 +7,7 @@ use std::io::{self, BufRead, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use stormglass_sim::chance::DecisionListener;
@@ -28,9 +28,26 @@ use crate::support::os::{self, cpu_time};
 /// The interval at which the CPU time of the run in progress is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The index of the run in progress among all requests of this worker, and the CPU time of this process at
-/// which the run counts as hanging.
-type InProgress = Mutex<Option<(u64, Duration)>>;
+/// The exit code for an internal error, as in `sysexits.h`.
+const EX_SOFTWARE: i32 = 70;
+
+struct RunInProgress {
+    /// Its index among all requests of this worker.
+    index: u64,
+    /// The CPU time of this process at which it counts as hanging.
+    cpu_deadline: Duration,
+}
+
+/// The state that the threads of a worker share.
+#[derive(Default)]
+struct WorkerState {
+    in_progress: Mutex<Option<RunInProgress>>,
+    snapshots: Mutex<BootSnapshots>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// A duplicate of the original stdout, for messages to the parent. The code under test may close stdout, and the parent
 /// would not notice, since the fork server (`campaign/forks.rs`) keeps the pipe open.
@@ -39,7 +56,7 @@ static TO_PARENT: OnceLock<File> = OnceLock::new();
 /// Runs the requests from stdin until it ends, within these limits.
 ///
 /// Reading, running and checking the time have a thread each: when the parent is gone, the process ends at
-/// once, even if a run hangs.
+/// once, even if a run hangs. That is also why the other threads ignore a message that cannot be sent.
 pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandError> {
     limit_memory(limits.memory)?;
     // Record or replay the reads from the host as the parent does.
@@ -53,87 +70,72 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     }
     let (requests, queue) = channel();
     let stories = stories.clone();
-    let begun = Arc::new(InProgress::default());
-    let checked = begun.clone();
-    let updated = begun.clone();
-    let snapshots = Arc::new(Mutex::new(BootSnapshots::default()));
-    let used = snapshots.clone();
+    let state = Arc::new(WorkerState::default());
+    let timeout_state = state.clone();
+    let runner_state = state.clone();
     let thread = |name: &str| std::thread::Builder::new().name(name.into());
     // malloc assigns an arena to a thread at its first allocation. Start the threads one after the other, so that the
     // heap addresses in a mutant's fork are always the same.
     let (has_allocated, first_allocation) = channel();
-    let started = thread("timeout")
-        .spawn(move || {
-            _ = has_allocated.send(());
-            check_time(&checked)
-        })
-        .and_then(|_| {
-            _ = first_allocation.recv();
-            thread("runner").spawn(move || work(&stories, &queue, &updated, &used, forks, limits))
+    let no_thread = |error| CommandError::Internal(format!("a worker could not start its thread: {error}"));
+    let watch = move || {
+        _ = has_allocated.send(());
+        report_hangs(&timeout_state)
+    };
+    thread("timeout").spawn(watch).map_err(no_thread)?;
+    _ = first_allocation.recv();
+    thread("runner")
+        .spawn(move || answer_requests(&stories, &queue, &runner_state, forks, limits))
+        .map_err(no_thread)?;
+    for line in io::stdin().lock().lines().map_while(Result::ok) {
+        let request = serde_json::from_str::<RunRequest>(&line).unwrap_or_else(|error| {
+            eprintln!("stormglass: a worker received an invalid unit ({error}): {line}");
+            std::process::exit(EX_SOFTWARE)
         });
-    if let Err(error) = started {
-        return Err(CommandError::Internal(format!("a worker could not start its thread: {error}")));
-    }
-    for line in io::stdin().lock().lines() {
-        let Ok(line) = line else { break };
-        match serde_json::from_str::<RunRequest>(&line) {
-            Ok(request) => {
-                if requests.send(request).is_err() {
-                    break;
-                }
-            }
-            Err(error) => {
-                eprintln!("stormglass: a worker received an invalid unit ({error}): {line}");
-                std::process::exit(70);
-            }
+        if requests.send(request).is_err() {
+            break;
         }
     }
     // End the snapshots' processes before exiting, or their CPU time would not be added to this process's.
-    drop(snapshots.try_lock().map(|mut snapshots| std::mem::take(&mut *snapshots)));
+    drop(state.snapshots.try_lock().map(|mut snapshots| std::mem::take(&mut *snapshots)));
     // Stopping the server ends the current fork. This lock keeps the runner thread from reporting that as a result.
-    let _no_answer = begun.lock();
+    let _no_answer = state.in_progress.lock();
     server.inspect(|server| server.stop());
     std::process::exit(0)
 }
 
-/// Tells the parent when a run exceeds its CPU time. Real time is unreliable: on a busy machine a run
-/// may wait long for a CPU.
-fn check_time(in_progress: &InProgress) -> ! {
+/// Tells the parent when a run exceeds its CPU time. Real time would be unreliable on a busy host.
+fn report_hangs(state: &WorkerState) -> ! {
     loop {
         std::thread::park_timeout(CHECK_INTERVAL);
-        let hung = in_progress
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take_if(|(_, limit)| cpu_time() > *limit);
-        if let Some((nth, _)) = hung {
-            // If the parent is gone, the reading thread ends the process.
-            _ = send(&format!("{HUNG}{nth}"));
+        let hung = lock(&state.in_progress).take_if(|run| cpu_time() > run.cpu_deadline);
+        if let Some(run) = hung {
+            _ = send(&format!("{HUNG}{}", run.index));
         }
     }
 }
 
-fn work(
+/// Answers each request with its CPU time and its result. One request may take several runs, since a cluster test
+/// compares a seed with its rehearsal: `RehearsalCache` decides that, and calls `run_once` for each.
+fn answer_requests(
     stories: &Catalog,
     queue: &Receiver<RunRequest>,
-    in_progress: &InProgress,
-    snapshots: &Mutex<BootSnapshots>,
+    state: &WorkerState,
     mut forks: Option<WorkerForks>,
     limits: Limits,
 ) {
-    let set = |progress| *in_progress.lock().unwrap_or_else(PoisonError::into_inner) = progress;
     let server = forks.as_ref().and_then(WorkerForks::server);
-    let used = |snapshots: &BootSnapshots| {
+    let total_cpu = |snapshots: &BootSnapshots| {
         let of_forks = server.as_ref().map(|server| server.cpu_time()).unwrap_or_default();
         cpu_time() + guard::processor_time_of_children() + snapshots.held_time() + of_forks
     };
     let mut rehearsals = RehearsalCache::default();
-    for (nth, request) in (0..).zip(queue) {
-        let mut snapshots = snapshots.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = used(&snapshots);
+    for (index, request) in (0..).zip(queue) {
+        let mut snapshots = lock(&state.snapshots);
+        let cpu_before = total_cpu(&snapshots);
         let story = stories.story_of(&request).ok();
         let timeout = limits.timeout.or_else(|| story.as_ref()?.timeout).unwrap_or(limits.timeout());
         if timeout != limits.timeout() {
-            // If the parent is gone, the reading thread ends the process.
             _ = send(&format!("{TIMEOUT}{}", timeout.as_millis()));
         }
         let mut request = RunRequest {
@@ -144,27 +146,30 @@ fn work(
         };
         // The code under test may have closed stderr.
         _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
-        let mut perform = |request: &RunRequest| {
+        let mut run_once = |request: &RunRequest| {
             // Allow 50 % extra: a slow run ends by itself at the timeout, and then needs time to write its trace.
-            set(Some((nth, cpu_time().saturating_add(timeout).saturating_add(timeout / 2))));
-            let story = request.may_branch.then(|| stories.story_of(request).ok()).flatten();
-            if let Some(attempt) = story.and_then(|story| snapshots.run(&story, request)) {
+            let cpu_deadline = cpu_time().saturating_add(timeout).saturating_add(timeout / 2);
+            *lock(&state.in_progress) = Some(RunInProgress { index, cpu_deadline });
+            if request.may_branch
+                && let Ok(story) = stories.story_of(request)
+                && let Some(attempt) = snapshots.run(&story, request)
+            {
                 return send_costs(request, attempt).outcome;
             }
             run(stories, request, forks.as_mut())
         };
-        let passes = || {
+        let run_all_passes = || {
             if let Some(story) = &story {
-                rehearsals.add_role_counts(story, &mut request, &mut perform);
+                rehearsals.add_role_counts(story, &mut request, &mut run_once);
             }
-            rehearsals.run(&request, &mut perform)
+            rehearsals.run(&request, &mut run_once)
         };
-        let answer = catch_unwind(AssertUnwindSafe(passes)).unwrap_or_else(|panic| {
+        let answer = catch_unwind(AssertUnwindSafe(run_all_passes)).unwrap_or_else(|panic| {
             let message = crate::run::panic_message(&*panic);
             request.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
         });
-        set(None);
-        let seconds = used(&snapshots).saturating_sub(before).as_secs_f64();
+        *lock(&state.in_progress) = None;
+        let seconds = total_cpu(&snapshots).saturating_sub(cpu_before).as_secs_f64();
         drop(snapshots);
         let text = serde_json::to_string(&(seconds, answer))
             .unwrap_or_else(|error| format!("{{\"unwritable\":\"{error}\"}}"));
@@ -174,67 +179,60 @@ fn work(
     }
 }
 
-/// Runs one request. If it needs a fork, it runs in one of `forks`, or in this process if that is already a fork.
+/// Makes a run in this process, and repeats it in a fork if it turns out to need one. Some stories begin in a fork at
+/// once. `forks` is `None` if this process is itself a fork, or has no fixed addresses.
 fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>) -> RunResult {
-    let broken = |claim: &str, witness: String| {
-        request.lost(Verdict::Broken, Violation::new("harness", claim, witness))
-    };
-    // Fork, so that one mutant's static variables do not leak into the next.
-    let is_alone = request.mutant.is_some() || request.reached.is_some();
-    if is_alone && forks.is_some() && guard::COVERED && !guard::is_fork() {
-        let lost = |verdict, violation| request.lost(verdict, violation);
+    let lost = |verdict, violation| request.lost(verdict, violation);
+    // Where the platform allows it, fork, so that one mutant's static variables do not leak into the next.
+    let is_mutation_test = request.mutant.is_some() || request.reached.is_some();
+    if is_mutation_test && forks.is_some() && guard::COVERED && !guard::is_fork() {
         return fork::run_alone(request.cpu_limit, || run(stories, request, None), lost);
     }
     let story = &match stories.story_of(request) {
         Ok(story) => story,
-        Err(why) => return broken("the worker knows the story", why),
-    };
-    let attempt = |mode| attempt(story, request, mode);
-    // A story that begins in a fork runs in one of `forks`, or here if this is a fork. Any other story is first tried
-    // in this process, where `examine` finds out whether a panic was due to a missing tokio runtime.
-    let forks = match (forks, mode::first_fork(story, request)) {
-        (Some(forks), Some(fork)) => return forks.run(request, fork),
-        (None, Some(_)) if !guard::is_fork() => {
-            return request.lost(Verdict::Broken, mode::request_for_fork());
+        Err(why) => {
+            return lost(Verdict::Broken, Violation::new("harness", "the worker knows the story", why));
         }
-        (None, Some(_)) => return attempt(ExecutionMode::Threads).outcome,
-        (_, None) if is_alone => return attempt(ExecutionMode::Tasks).outcome,
-        (None, None) => {
-            let lost = &|verdict, violation| request.lost(verdict, violation);
-            return ForkedRuns { launch: &|fork| fork.launch(&attempt), lost }
-                .examine(attempt(ExecutionMode::Tasks));
-        }
-        (Some(forks), None) => forks,
     };
-    let outcome = forks.examine(request, attempt(ExecutionMode::Tasks));
-    if !mode::needs_fork(&outcome) || story.threads() == ThreadPolicy::Never {
+    let attempt_in = |mode| attempt(story, request, mode);
+    if let Some(fork) = mode::first_fork(story, request) {
+        return match forks {
+            Some(forks) => forks.run(request, fork),
+            None if guard::is_fork() => attempt_in(ExecutionMode::Threads).outcome,
+            None => lost(Verdict::Broken, mode::request_for_fork()),
+        };
+    }
+    let first = attempt_in(ExecutionMode::Tasks);
+    if is_mutation_test {
+        return first.outcome;
+    }
+    // `examine` finds out whether a panic was only due to a missing tokio runtime, which threads provide.
+    let Some(forks) = forks else {
+        return ForkedRuns { launch: &|fork| fork.launch(&attempt_in), lost: &lost }.examine(first);
+    };
+    let outcome = forks.examine(request, first);
+    let needs_threads = mode::needs_threads(&outcome);
+    let forbids_retry = story.threads() == ThreadPolicy::Never || needs_threads && request.is_first_attempt;
+    if !mode::needs_fork(&outcome) || forbids_retry {
         return outcome;
     }
-    // Repeat the run in a fork, which overwrites the output files of the first attempt.
-    match mode::needs_threads(&outcome) {
-        true if request.is_first_attempt => outcome,
-        true => forks.run(request, ForkMode::Threads),
-        false => forks.run(request, ForkMode::Tasks),
-    }
+    // The fork overwrites the output files of the first attempt.
+    forks.run(request, if needs_threads { ForkMode::Threads } else { ForkMode::Tasks })
 }
 
 /// Makes a run in this process, and writes the files that the request asks for.
 fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttempt {
     // A `Probe` only repeats a run to examine its panic, and must not overwrite that run's files.
-    let request = &match mode {
-        ExecutionMode::Probe { .. } => {
-            RunRequest { trace: None, decisions: None, cores: None, ..request.clone() }
-        }
-        _ => request.clone(),
-    };
+    let without_files = RunRequest { trace: None, decisions: None, cores: None, ..request.clone() };
+    let request = if matches!(mode, ExecutionMode::Probe { .. }) { &without_files } else { request };
     let cannot_write = |claim: &str, path: &Path, error: &io::Error| {
         let witness = format!("{}: {error}", path.display());
         request.lost(Verdict::Broken, Violation::new("harness", claim, witness)).into()
     };
-    let failed = Arc::new(Mutex::new(None));
+    let write_error = Arc::new(Mutex::new(None));
     let listener = match request.decisions.as_deref().map(|path| (path, File::create(path))) {
         None => None,
-        Some((_, Ok(file))) => Some(record_decisions(file, failed.clone())),
+        Some((_, Ok(file))) => Some(record_decisions(file, write_error.clone())),
         Some((path, Err(error))) => return cannot_write("the decisions are written", path, &error),
     };
     // Either record which mutants the run reaches, or switch on the requested one.
@@ -244,7 +242,9 @@ fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttem
     }
     let ran = crate::run::on_fresh_thread(story, request, mode.clone(), listener);
     // Restart after an endless loop, but not in a fork, whose linked processes cannot start a second time.
-    if let Some(loops) = ran.retry_with(&request.loops).filter(|_| !guard::is_fork()) {
+    if let Some(loops) = ran.retry_with(&request.loops)
+        && !guard::is_fork()
+    {
         if request.shows_logs {
             eprintln!(
                 "stormglass: a thread is in a loop without system calls; the run starts again, and lets time pass there"
@@ -252,8 +252,7 @@ fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttem
         }
         return attempt(story, &RunRequest { loops, ..request.clone() }, mode);
     }
-    let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();
-    if let (Some(path), Some(error)) = (&request.decisions, failed) {
+    if let (Some(path), Some(error)) = (&request.decisions, lock(&write_error).take()) {
         return cannot_write("the decisions are written", path, &error);
     }
     if let Some(path) = &request.reached
@@ -272,7 +271,6 @@ fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttem
 /// Sends the CPU time of each executable to the parent, if the run may use a boot snapshot.
 fn send_costs(request: &RunRequest, attempt: RunAttempt) -> RunAttempt {
     if request.may_branch && !attempt.costs.is_empty() {
-        // If the parent is gone, the reading thread ends the process.
         _ = serde_json::to_string(&attempt.costs).map(|costs| send(&format!("{COSTS}{costs}")));
     }
     attempt
@@ -285,18 +283,19 @@ fn write_reached(path: &Path) -> io::Result<()> {
 }
 
 /// Writes one unbuffered line per decision: the code under test may kill the process at any time.
-fn record_decisions(file: File, failed: Arc<Mutex<Option<io::Error>>>) -> DecisionListener {
+fn record_decisions(file: File, write_error: Arc<Mutex<Option<io::Error>>>) -> DecisionListener {
     DecisionListener::new(move |decision| {
         let written = serde_json::to_vec(decision).map_err(io::Error::from).and_then(|mut line| {
             line.push(b'\n');
             (&file).write_all(&line)
         });
         if let Err(error) = written {
-            failed.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+            lock(&write_error).get_or_insert(error);
         }
     })
 }
 
+/// Sends a message to the parent. The lock keeps it apart from what other threads print.
 fn send(message: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     _ = out.flush();

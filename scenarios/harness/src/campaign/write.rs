@@ -7,16 +7,18 @@ use std::path::Path;
 use crate::support::claims::refuse_link;
 use crate::support::{FileKind, os};
 
+/// The permission bits for reading and writing, for all users.
+const READ_WRITE: u32 = 0o666;
+
 /// Writes a file atomically, creating its folder if necessary. If `bytes` is a recognised kind of
 /// output (a finding, trace or report), refuses to overwrite a file of a different kind.
 pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    match fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file) {
-        Some(old) => {
-            FileKind::of(bytes).map_or(Ok(()), |kind| kind.check_replaceable(path))?;
-            replace(path, bytes, os::mode(&old) & 0o666)
-        }
-        None => replace(path, bytes, 0o666),
+    let old = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file);
+    let Some(old) = old else { return replace(path, bytes, READ_WRITE) };
+    if let Some(kind) = FileKind::of(bytes) {
+        kind.check_replaceable(path)?;
     }
+    replace(path, bytes, os::mode(&old) & READ_WRITE)
 }
 
 /// Atomically writes a file that may hold secrets, so that only its owner can read it.
@@ -29,7 +31,7 @@ pub fn write_below(folder: &Path, relative: &Path, bytes: &[u8]) -> io::Result<(
     for between in relative.ancestors().skip(1).filter(|between| !between.as_os_str().is_empty()) {
         refuse_link(&folder.join(between))?;
     }
-    create_afresh(&folder.join(relative), 0o666)?.write_all(bytes)
+    create_afresh(&folder.join(relative), READ_WRITE)?.write_all(bytes)
 }
 
 fn create_afresh(path: &Path, mode: u32) -> io::Result<File> {

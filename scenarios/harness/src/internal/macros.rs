@@ -7,7 +7,8 @@ macro_rules! story_test {
     ($($test:tt)*) => { $crate::story_test_with! { [$crate::internal::test_command] $($test)* } };
 }
 
-/// Like `story_test`, but also takes the function that handles the test program's command line.
+/// Declares a `#[test]` that runs the story `$function`, with the attributes `$of_test`. Each `$key = $value` calls a
+/// method of `Settings`, and `$command` handles the test program's command line.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! story_test_with {
@@ -33,7 +34,8 @@ macro_rules! story_test_with {
                 command: $command,
                 next: ::std::sync::OnceLock::new(),
             };
-            const _: () = {
+            // The loader calls `register` before `main`, so that a worker knows all stories of the program.
+const _: () = {
                 extern "C" fn register() {
                     TEST.register();
                 }

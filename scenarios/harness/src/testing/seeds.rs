@@ -3,7 +3,12 @@
 use stormglass_sim::Seed;
 
 /// The environment variable that makes a test run one seed only.
-pub(crate) const VARIABLE: &str = "STORMGLASS_SEED";
+pub(crate) const SEED_VARIABLE: &str = "STORMGLASS_SEED";
+
+/// Returns whether the user has asked for one seed, to replay its failure.
+pub(super) fn is_replay() -> bool {
+    std::env::var_os(SEED_VARIABLE).is_some()
+}
 
 /// The seeds of one [`check`](crate::check).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -48,12 +53,8 @@ impl Seeds {
     /// # Panics
     /// If the value of the environment variable is not a seed.
     pub(crate) fn or_from_environment(self) -> Seeds {
-        match std::env::var(VARIABLE) {
-            Ok(text) => match text.parse::<Seed>() {
-                Ok(seed) => Seeds::one(seed.0),
-                Err(error) => panic!("{VARIABLE}: {error}"),
-            },
-            Err(_) => self,
-        }
+        let Ok(text) = std::env::var(SEED_VARIABLE) else { return self };
+        let Seed(seed) = text.parse().unwrap_or_else(|error| panic!("{SEED_VARIABLE}: {error}"));
+        Seeds::one(seed)
     }
 }

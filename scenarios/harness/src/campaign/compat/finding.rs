@@ -90,12 +90,14 @@ impl campaign::SavedRun {
     /// Makes `request` behave like the version that first saved this run.
     pub(crate) fn apply_format(&self, request: &mut RunRequest) {
         // Format 6 stores the faults that took effect. Later formats store scripts, the planners' decisions.
-        if let Some(run) =
-            self.expected.as_ref().filter(|run| run.scripts.is_empty() && !run.steps.is_empty())
+        if let Some(run) = &self.expected
+            && run.scripts.is_empty()
+            && !run.steps.is_empty()
         {
             *request = request.clone().with_steps(run.steps.clone());
         }
-        // Early versions marked the original format by a made-up stream in the overrides. Remove that marker.
+        // When early versions saved an older finding again, they marked its original format by the name of a made-up
+        // stream in the overrides. The closure removes such a marker, and returns whether it was there.
         request.rules.format =
             original_format(self.format, |name| request.overrides.calm_streams.remove(name));
     }

@@ -1,5 +1,8 @@
 //! Converts a [`RunResult`] to and from JSON. For compatibility, it writes every key that an earlier version wrote, and
 //! reads files that lack the newer keys.
+//!
+//! The fields are copied one to one, except for the failures. Up to format 5 a run had only one violation, stored as
+//! `fall` and `identities`. These keys are still written, and `failures` only if they do not say everything.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +37,6 @@ struct ResultJson {
     /// The failure signatures of `fall`. Empty if the violated claim alone identifies the failure.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     identities: Vec<FailureSignature>,
-    /// All failures of the run. Left out if the fields above describe the only failure in full.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failures: Vec<JsonFailure>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -104,25 +106,23 @@ fn is_specific(identity: &FailureSignature) -> bool {
     !matches!(identity, FailureSignature::Check { .. })
 }
 
-/// The failures of a run that has only one violation, as every run had up to format 5.
+/// Returns one failure for each signature of the violation `fall`.
 fn failures_of(verdict: Verdict, fall: Violation, identities: Vec<FailureSignature>) -> Vec<Failure> {
     Failure::new(verdict, fall)
         .split(identities.into_iter().map(|identity| SignaturePair { identity, former: None }))
 }
 
 impl JsonFailure {
-    fn new(
-        Failure { verdict, violation, identity, mut former }: Failure,
-        fall: Option<&Violation>,
-    ) -> JsonFailure {
+    fn new(failure: Failure, fall: Option<&Violation>) -> JsonFailure {
+        let Failure { verdict, violation, identity, mut former } = failure;
         if let Some(FailureSignature::Check { violation, .. }) = &mut former {
             violation.witness.clear();
         }
         JsonFailure {
             id: identity.id(),
             verdict,
-            violation: Some(violation).filter(|violation| Some(violation) != fall),
-            identity: Some(identity).filter(is_specific),
+            violation: (Some(&violation) != fall).then_some(violation),
+            identity: is_specific(&identity).then_some(identity),
             former,
         }
     }
@@ -137,22 +137,18 @@ impl Serialize for RunResult {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut run = self.clone();
         let identities: Vec<_> = self.identities().into_iter().filter(is_specific).collect();
-        // Leave out `failures` if a reader can rebuild it from `fall` and `identities`.
         if let [only] = &run.failures[..]
             && run.failures == failures_of(run.verdict, only.violation.clone(), identities.clone())
         {
             run.failures.clear();
         }
+        let fall = self.violation();
         ResultJson {
-            fall: self.violation().cloned(),
+            fall: fall.cloned(),
             identities,
-            failures: run
-                .failures
-                .into_iter()
-                .map(|failure| JsonFailure::new(failure, self.violation()))
-                .collect(),
+            failures: run.failures.into_iter().map(|failure| JsonFailure::new(failure, fall)).collect(),
             excuse: run.inconclusive,
-            profile: Some(run.profile).filter(|kind| *kind != StoryKind::Linked),
+            profile: (run.profile != StoryKind::Linked).then_some(run.profile),
             story: run.story,
             seed: run.seed,
             lineage: run.lineage,

@@ -123,13 +123,8 @@ impl Outcome {
     /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG]` with its options, or a file.
     pub fn reference(&self) -> String {
         // Build a placeholder result, only to call its `reference`.
-        let run = RunResult::lost(
-            &self.story,
-            self.seed,
-            self.bug.as_deref(),
-            self.verdict,
-            Violation::new("", "", ""),
-        );
+        let no_violation = Violation::new("", "", "");
+        let run = RunResult::lost(&self.story, self.seed, self.bug.as_deref(), self.verdict, no_violation);
         let ExtraOptions { explicit_schedule, rules } = seen::others(&self.seen);
         RunResult {
             schedule: self.schedule,

@@ -1,5 +1,6 @@
 //! [`Outcome`](super::Outcome) has no fields for the newer JSON keys of a run. This module stores them in its map of
-//! event counts, `seen`, so that a program that loads and saves a finding loses nothing.
+//! event counts, `seen`, so that a program that loads and saves a finding loses nothing. Serde calls
+//! `deserialize` to pack the keys into the map, and `serialize` to unpack them.
 
 use std::collections::BTreeMap;
 
@@ -49,10 +50,14 @@ pub(super) fn serialize<S: Serializer>(events: &EventCounts, to: S) -> Result<S:
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<EventCounts, D::Error> {
     let ExtraKeys { mut seen, tested, mut others } = ExtraKeys::deserialize(from)?;
     tested.for_each(|group, name, count| {
-        seen.extend((count > 0).then(|| (format!("{TESTED}{group}/{name}"), count)))
+        if count > 0 {
+            seen.insert(format!("{TESTED}{group}/{name}"), count);
+        }
     });
     // `replay --json` prints this key next to those of the run.
     others.remove("verification");
-    seen.extend((!others.is_empty()).then(|| (format!("{OTHERS}{}", Value::Object(others)), 1)));
+    if !others.is_empty() {
+        seen.insert(format!("{OTHERS}{}", Value::Object(others)), 1);
+    }
     Ok(seen)
 }

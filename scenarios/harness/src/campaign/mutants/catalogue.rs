@@ -13,7 +13,6 @@ pub(crate) const CATALOGUE: &str = "STORMGLASS_MUTANTS";
 /// The format that this version reads.
 const FORMAT: u32 = 1;
 
-/// The mutants of a program.
 #[derive(Deserialize)]
 pub(crate) struct MutantList {
     format: u32,
@@ -33,7 +32,6 @@ pub(crate) struct Mutant {
     /// The folder of its crate, if that is a subcrate of the package under test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) subcrate: Option<String>,
-    /// The function that contains it.
     pub(crate) function: String,
     /// What the mistake is: `boundary`, `call left out`, …
     pub(crate) operator: String,

@@ -8,7 +8,7 @@ use stormglass_checker::Sort;
 use super::report::{MutantCounts, MutantReport};
 use super::{Mutant, MutantResult, TestedMutant};
 
-/// Returns a page: a table by part of the code, the mutants that were not noticed, and the checks that noticed the others.
+/// Returns a table by part of the code, the mutants that were not noticed, and the checks that noticed the others.
 pub(crate) fn markdown(report: &MutantReport) -> String {
     let mut text = format!("# Mutants\n\n{}.\n\n", report.summary());
     text.push_str("| code | mutants | noticed | not noticed | never reached | accepted |\n| --- | ---: | ---: | ---: | ---: | ---: |\n");
@@ -25,18 +25,12 @@ pub(crate) fn markdown(report: &MutantReport) -> String {
     if !survivors.is_empty() {
         text.push_str("\n## Not noticed\n");
     }
-    for survivor in survivors {
-        let Mutant { number, file, line, function, operator, removed, added, .. } = survivor.mutant;
-        let lines = removed
-            .iter()
-            .map(|line| format!("- {line}\n"))
-            .chain(added.iter().map(|line| format!("+ {line}\n")));
-        let lines: String = lines.collect();
-        _ = write!(
-            text,
-            "\n{file}:{line}, `{function}`: {operator} (mutant {number})\n\n~~~~diff\n{lines}~~~~\n"
-        );
-        _ = writeln!(text, "{}", survivor.evidence());
+    for (mutant, unnoticed) in survivors {
+        let Mutant { number, file, line, function, operator, removed, added, .. } = mutant;
+        _ = writeln!(text, "\n{file}:{line}, `{function}`: {operator} (mutant {number})\n\n~~~~diff");
+        text.extend(removed.iter().map(|line| format!("- {line}\n")));
+        text.extend(added.iter().map(|line| format!("+ {line}\n")));
+        _ = writeln!(text, "~~~~\n{}", unnoticed.evidence());
     }
     let mut checks: BTreeMap<String, usize> = BTreeMap::new();
     for tried in &report.mutants {

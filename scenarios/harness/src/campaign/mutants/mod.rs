@@ -15,10 +15,9 @@ mod saved;
 mod survey;
 mod trial;
 
-pub(crate) use self::saved::MutantResult;
 pub(crate) use catalogue::{CATALOGUE, Mutant, MutantList};
 pub(crate) use markdown::markdown;
 pub(crate) use report::{MutantReport, text};
-pub(crate) use saved::SavedResults;
+pub(crate) use saved::{MutantResult, SavedResults, UnnoticedRuns};
 pub(crate) use survey::{SurveyRun, survey};
 pub(crate) use trial::{TestedMutant, trials};

@@ -1,12 +1,14 @@
 //! The results of mutation testing, as data and as text for the terminal.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::fmt::Write;
 
 use owo_colors::OwoColorize;
 use serde::{Deserialize, Serialize};
 use stormglass_checker::Sort;
 
-use super::{Mutant, MutantResult, TestedMutant};
+use super::{Mutant, MutantResult, TestedMutant, UnnoticedRuns};
 use crate::campaign::Schedules;
 
 /// The result of the command, as `--json` writes it.
@@ -46,23 +48,13 @@ impl MutantCounts {
         for tried in mutants {
             match tried.answer {
                 MutantResult::Noticed { .. } => counts.noticed += 1,
-                MutantResult::Unnoticed { .. } => counts.unnoticed += 1,
+                MutantResult::Unnoticed(_) => counts.unnoticed += 1,
                 MutantResult::Unreached => counts.unreached += 1,
                 MutantResult::Accepted => counts.accepted += 1,
             }
         }
         counts
     }
-}
-
-/// A mutant that no run noticed.
-pub(super) struct Survivor<'a> {
-    pub(super) mutant: &'a Mutant,
-    pub(super) stories: &'a [String],
-    pub(super) runs: usize,
-    /// The number of runs that differed from the same run without the mutant.
-    pub(super) changed: usize,
-    undecided: usize,
 }
 
 impl MutantReport {
@@ -72,82 +64,67 @@ impl MutantReport {
 
     /// Returns the mutants that were reached and not noticed, the most suspicious first: those that changed most runs. One that
     /// changed no run is perhaps no mistake at all.
-    pub(super) fn survivors(&self) -> Vec<Survivor<'_>> {
-        let survivor = self.mutants.iter().filter_map(|tried| match &tried.answer {
-            MutantResult::Unnoticed { stories, runs, changed, undecided } => Some(Survivor {
-                mutant: &tried.mutant,
-                stories,
-                runs: *runs,
-                changed: *changed,
-                undecided: *undecided,
-            }),
-            _ => None,
-        });
-        let mut found: Vec<Survivor<'_>> = survivor.collect();
-        let share = |survivor: &Survivor<'_>| survivor.changed * 1000 / survivor.runs.max(1);
-        found.order_by_key(|survivor| {
-            (std::cmp::Reverse((share(survivor), survivor.runs)), survivor.mutant.number)
-        });
-        found
-    }
-
-    /// Returns the unreached parts of the code and functions, each with its number of mutants.
-    pub(super) fn unreached(&self) -> Vec<(String, usize)> {
-        let mut reached: BTreeSet<&str> = BTreeSet::new();
-        let all = || self.mutants.iter().filter(|tried| tried.answer == MutantResult::Unreached);
-        reached.extend(
-            self.mutants
-                .iter()
-                .filter(|mutant| mutant.answer != MutantResult::Unreached)
-                .map(|mutant| mutant.mutant.part()),
-        );
-        let mut found: Vec<((&str, &str), String, usize)> = Vec::new();
-        for TestedMutant { mutant, .. } in all() {
-            let Mutant { file, function, line, .. } = mutant;
-            // A part of which nothing was reached gets one entry, instead of one for each function.
-            let is_whole = !reached.contains(mutant.part());
-            let key = if is_whole { (mutant.part(), "") } else { (file.as_str(), function.as_str()) };
-            match found.iter_mut().find(|(known, ..)| *known == key) {
-                Some((.., count)) => *count += 1,
-                None if is_whole => found.push((key, key.0.to_owned(), 1)),
-                None => found.push((key, format!("{file}:{line}  {function}"), 1)),
+    pub(super) fn survivors(&self) -> Vec<(&Mutant, &UnnoticedRuns)> {
+        let mut survivors = Vec::new();
+        for TestedMutant { mutant, answer } in &self.mutants {
+            if let MutantResult::Unnoticed(unnoticed) = answer {
+                survivors.push((mutant, unnoticed));
             }
         }
-        found.into_iter().map(|(_, place, count)| (place, count)).collect()
+        survivors.order_by_key(|(mutant, unnoticed)| {
+            let changed_per_mille = unnoticed.changed * 1000 / unnoticed.runs.max(1);
+            (Reverse((changed_per_mille, unnoticed.runs)), mutant.number)
+        });
+        survivors
+    }
+
+    /// Groups the unreached mutants by function, or by part of the code if nothing in that part was reached. Returns a
+    /// title and the number of mutants for each group.
+    fn unreached(&self) -> Vec<(String, usize)> {
+        let (unreached, reached): (Vec<_>, Vec<_>) =
+            self.mutants.iter().partition(|tested| tested.answer == MutantResult::Unreached);
+        let reached_parts: BTreeSet<&str> = reached.iter().map(|tested| tested.mutant.part()).collect();
+        let mut groups: Vec<((&str, &str), String, usize)> = Vec::new();
+        for TestedMutant { mutant, .. } in unreached {
+            let Mutant { file, function, line, .. } = mutant;
+            let (key, title) = if reached_parts.contains(mutant.part()) {
+                ((file.as_str(), function.as_str()), format!("{file}:{line}  {function}"))
+            } else {
+                ((mutant.part(), ""), mutant.part().to_owned())
+            };
+            match groups.iter_mut().find(|(other, ..)| *other == key) {
+                Some((.., count)) => *count += 1,
+                None => groups.push((key, title, 1)),
+            }
+        }
+        groups.into_iter().map(|(_, title, count)| (title, count)).collect()
     }
 
     /// Returns the last line: the number of mutants with each result.
     pub(super) fn summary(&self) -> String {
         let MutantCounts { noticed, unnoticed, unreached, accepted } = MutantCounts::of(&self.mutants);
-        let parts = [
-            (noticed, "noticed"),
-            (unnoticed, "not noticed"),
+        let total = self.mutants.len() + self.uncompilable + self.unchanged + self.untried;
+        let mut text = format!("{total} mutants: {noticed} noticed, {unnoticed} not noticed");
+        for (count, what) in [
             (unreached, "never reached"),
             (accepted, "accepted"),
             (self.uncompilable, "do not compile"),
             (self.unchanged, "on unchanged lines"),
             (self.untried, "not tried"),
-        ];
-        // The first two counts are shown even if they are zero.
-        let is_shown = |(index, (count, _)): &(usize, (usize, &str))| *index < 2 || *count > 0;
-        let parts = parts
-            .into_iter()
-            .enumerate()
-            .filter(is_shown)
-            .map(|(_, (count, what))| format!("{count} {what}"));
-        format!(
-            "{} mutants: {}",
-            self.mutants.len() + self.uncompilable + self.unchanged + self.untried,
-            parts.collect::<Vec<_>>().join(", ")
-        )
+        ] {
+            if count > 0 {
+                _ = write!(text, ", {count} {what}");
+            }
+        }
+        text
     }
 }
 
-impl Survivor<'_> {
+impl UnnoticedRuns {
     /// Describes which runs reached the mutant, and how many of them it changed.
     pub(super) fn evidence(&self) -> String {
-        let Survivor { runs, changed, undecided, stories, .. } = self;
-        let of = match stories {
+        let Self { runs, changed, undecided, stories } = self;
+        let of = match &stories[..] {
             [one, two, three, _, ..] => {
                 format!("{one}, {two}, {three} and {} more stories", stories.len() - 3)
             }
@@ -163,46 +140,39 @@ impl Survivor<'_> {
 }
 
 impl Mutant {
-    /// Returns the part of the code under which reports count it.
+    /// Returns the part of the code that it belongs to: its subcrate, or the first file or folder below `src`.
     pub(super) fn part(&self) -> &str {
-        self.subcrate.as_deref().unwrap_or_else(|| part(&self.file))
+        let file = self.file.as_str();
+        let below_src = file.find("src/").map_or(0, |at| at + "src/".len());
+        let module = file[below_src..].find('/').map_or(file, |end| &file[..below_src + end]);
+        self.subcrate.as_deref().unwrap_or(module)
     }
-}
-
-/// Returns the part of the code to which a file belongs: the first file or folder below `src`.
-fn part(file: &str) -> &str {
-    let below = file.find("src/").map_or(0, |at| at + 4);
-    file[below..].find('/').map_or(file, |end| &file[..below + end])
 }
 
 /// Returns the result as text: the mutants that were not noticed with their lines, then the unreached functions.
 pub(crate) fn text(report: &MutantReport) -> String {
     let mut text = String::new();
-    for survivor in report.survivors() {
-        let Mutant { number, file, line, function, operator, removed, added, .. } = survivor.mutant;
-        text.push_str(&format!(
-            "{file}:{line}  {function}  {}  (mutant {number})\n",
-            format!("not noticed: {operator}").yellow()
-        ));
-        for line in removed.iter() {
-            text.push_str(&format!("  {}\n", format!("- {line}").red()));
+    for (mutant, unnoticed) in report.survivors() {
+        let Mutant { number, file, line, function, operator, removed, added, .. } = mutant;
+        let title = format!("not noticed: {operator}");
+        _ = writeln!(text, "{file}:{line}  {function}  {}  (mutant {number})", title.yellow());
+        for line in removed {
+            _ = writeln!(text, "  {}", format!("- {line}").red());
         }
-        for line in added.iter() {
-            text.push_str(&format!("  {}\n", format!("+ {line}").green()));
+        for line in added {
+            _ = writeln!(text, "  {}", format!("+ {line}").green());
         }
-        text.push_str(&format!("  {}\n\n", survivor.evidence()));
+        _ = writeln!(text, "  {}\n", unnoticed.evidence());
     }
+    // A noticed mutant is shown only if it is the only one.
     if let [TestedMutant { mutant, answer: MutantResult::Noticed { story, seed, check, .. } }] =
         &report.mutants[..]
     {
-        text.push_str(&format!(
-            "{}:{}  noticed by {story}, seed {seed}: {check}\n",
-            mutant.file, mutant.line
-        ));
+        _ = writeln!(text, "{}:{}  noticed by {story}, seed {seed}: {check}", mutant.file, mutant.line);
     }
     for (place, count) in report.unreached() {
         let mutants = if count == 1 { "mutant" } else { "mutants" };
-        text.push_str(&format!("{place}  never reached: {count} {mutants}\n"));
+        _ = writeln!(text, "{place}  never reached: {count} {mutants}");
     }
     text + &report.summary()
 }
@@ -225,11 +195,13 @@ pub(super) mod tests {
             subcrate: None,
             accepted: None,
         };
-        let survived = |runs, changed| MutantResult::Unnoticed {
-            stories: vec!["kv/a".into()],
-            runs,
-            changed,
-            undecided: 0,
+        let survived = |runs, changed| {
+            MutantResult::Unnoticed(UnnoticedRuns {
+                stories: vec!["kv/a".into()],
+                runs,
+                changed,
+                undecided: 0,
+            })
         };
         let check = "linearizable: | ".to_owned();
         let noticed = MutantResult::Noticed {

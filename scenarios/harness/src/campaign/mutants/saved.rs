@@ -21,9 +21,10 @@ pub(crate) struct SavedResults {
 }
 
 impl SavedResults {
-    /// Opens the results file for this build and for the command's options, which `what` lists.
-    pub(crate) fn open(folder: &Path, what: &str) -> Result<Self, CommandError> {
-        let path = folder.join(format!("mutants-{:013x}.state", seed_of(&format!("{} {what}", build()))));
+    /// Opens the results file for this build and these options of the command.
+    pub(crate) fn open(folder: &Path, options: &str) -> Result<Self, CommandError> {
+        let hash = seed_of(&format!("{} {options}", build()));
+        let path = folder.join(format!("mutants-{hash:013x}.state"));
         let error = |error| CommandError::Internal(format!("{}: {error}", path.display()));
         fs::create_dir_all(folder).map_err(error)?;
         refuse_link(&path).map_err(error)?;
@@ -31,9 +32,9 @@ impl SavedResults {
         // The last line is incomplete if the command was killed while it wrote.
         let answers: BTreeMap<u32, MutantResult> =
             text.lines().map_while(|line| serde_json::from_str(line).ok()).collect_by_insert();
-        let whole: usize = text.split_inclusive('\n').take(answers.len()).map(str::len).sum();
+        let complete_bytes: usize = text.split_inclusive('\n').take(answers.len()).map(str::len).sum();
         let file = OpenOptions::new().create(true).append(true).open(&path).map_err(error)?;
-        file.set_len(whole as u64).map_err(error)?;
+        file.set_len(complete_bytes as u64).map_err(error)?;
         Ok(Self { path, file, answers })
     }
 
@@ -54,7 +55,7 @@ impl SavedResults {
             .map_err(|error| CommandError::Internal(format!("{}: {error}", self.path.display())))
     }
 
-    /// Removes the file: the result has been printed.
+    /// Removes the file, once the result has been printed.
     pub(crate) fn remove(self) -> Result<(), CommandError> {
         match fs::remove_file(&self.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
@@ -63,6 +64,7 @@ impl SavedResults {
     }
 }
 
+/// What the runs with a mutant have shown.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "result", rename_all = "snake_case")]
 pub(crate) enum MutantResult {
@@ -77,18 +79,22 @@ pub(crate) enum MutantResult {
         runs: usize,
     },
     /// No run failed.
-    Unnoticed {
-        stories: Vec<String>,
-        runs: usize,
-        /// The number of runs that differed from the run without the mutant.
-        changed: usize,
-        /// The number of runs without a verdict.
-        undecided: usize,
-    },
+    Unnoticed(UnnoticedRuns),
     /// No run reached the mutant.
     Unreached,
     /// The user has declared that tests need not notice the mutant, so it was not run.
     Accepted,
+}
+
+/// The runs with a mutant, none of which has failed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct UnnoticedRuns {
+    pub(super) stories: Vec<String>,
+    pub(super) runs: usize,
+    /// The number of runs that differed from the same run without the mutant.
+    pub(super) changed: usize,
+    /// The number of runs without a verdict.
+    pub(super) undecided: usize,
 }
 
 #[cfg(test)]

@@ -1,11 +1,11 @@
 //! Runs the stories without a mutant, to find out which mutants each run reaches.
 
-use std::cell::RefCell;
 use std::path::Path;
 
 use stormglass_sim::Schedule;
 
 use crate::campaign::{Pool, RunRequest};
+use crate::outcome::RunResult;
 use crate::support::{CommandError, from_bytes};
 
 /// A run without a mutant.
@@ -22,59 +22,48 @@ pub(crate) struct SurveyRun {
     pub(crate) reached: Vec<u32>,
 }
 
-/// Makes the runs. `step` is called after each.
+/// Makes the runs, and calls `on_run` after each.
 ///
 /// # Errors
 /// If a run fails: then a failure would say nothing about a mutant.
 pub(crate) fn survey(
     pool: &mut Pool,
     requests: Vec<RunRequest>,
-    step: &dyn Fn(),
+    on_run: &dyn Fn(),
 ) -> Result<Vec<SurveyRun>, CommandError> {
     let folder = tempfile::tempdir()?;
-    let (runs, failed) = (RefCell::new(vec![None; requests.len()]), RefCell::new(None));
-    let mut requests = requests.into_iter().enumerate().map(|(tag, request)| {
-        let reached = Some(folder.path().join(tag.to_string()));
-        RunRequest { tag, reached, ..request }
-    });
-    let mut next = || if failed.borrow().is_none() { requests.next() } else { None };
-    pool.drive(&mut next, &mut |request, outcome| {
-        step();
-        if outcome.verdict.is_failure() {
-            let claim = outcome.violation().map_or("", |violation| violation.claim.as_str());
-            failed.borrow_mut().get_or_insert(CommandError::usage(format!(
-                "{} fails without any mutant ({claim}); fix this first: `replay {}`",
-                request.story,
-                outcome.reference()
-            )));
-            return;
+    let file = |tag: usize| folder.path().join(tag.to_string());
+    let mut runs = vec![None; requests.len()];
+    let mut first_error = None;
+    let requests =
+        (0..).zip(requests).map(|(tag, request)| RunRequest { reached: Some(file(tag)), ..request });
+    pool.run_until(requests, &mut |request, outcome| {
+        on_run();
+        match read_run(request, outcome, &file(request.tag)) {
+            Ok(run) => runs[request.tag] = Some(run),
+            Err(error) => _ = first_error.get_or_insert(error),
         }
-        match request.reached.as_deref().map(read) {
-            Some(Ok((cpu_ms, reached))) => {
-                let run = SurveyRun {
-                    story: outcome.story,
-                    seed: outcome.seed,
-                    schedule: request.schedule,
-                    events: outcome.events,
-                    cpu_ms,
-                    digest: outcome.digest,
-                    reached,
-                };
-                runs.borrow_mut()[request.tag] = Some(run);
-            }
-            Some(Err(error)) => _ = failed.borrow_mut().get_or_insert(error),
-            None => {}
-        }
+        first_error.is_some()
     })?;
-    match failed.into_inner() {
+    match first_error {
         Some(error) => Err(error),
-        None => Ok(runs.into_inner().into_iter().flatten().collect()),
+        None => Ok(runs.into_iter().flatten().collect()),
     }
 }
 
-/// Reads and removes the file in which a worker has left a run's CPU milliseconds and the mutants that it reached.
-fn read(file: &Path) -> Result<(u64, Vec<u32>), CommandError> {
+/// Combines an outcome with `file`, in which the worker has left the run's CPU time and the mutants that it reached.
+fn read_run(request: &RunRequest, outcome: RunResult, file: &Path) -> Result<SurveyRun, CommandError> {
+    if outcome.verdict.is_failure() {
+        let claim = outcome.violation().map_or("", |violation| violation.claim.as_str());
+        return Err(CommandError::usage(format!(
+            "{} fails without any mutant ({claim}); fix this first: `replay {}`",
+            request.story,
+            outcome.reference()
+        )));
+    }
     let text = std::fs::read(file)?;
     std::fs::remove_file(file)?;
-    Ok(from_bytes(&text)?)
+    let (cpu_ms, reached) = from_bytes(&text)?;
+    let RunResult { story, seed, events, digest, .. } = outcome;
+    Ok(SurveyRun { story, seed, schedule: request.schedule, events, cpu_ms, digest, reached })
 }

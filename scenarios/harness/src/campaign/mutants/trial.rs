@@ -6,11 +6,17 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 use stormglass_checker::Sort;
 
-use super::saved::MutantResult;
-use super::{Mutant, SavedResults, SurveyRun};
+use super::{Mutant, MutantResult, SavedResults, SurveyRun, UnnoticedRuns};
 use crate::campaign::{Pool, RunRequest};
 use crate::outcome::{RunResult, Verdict};
 use crate::support::CommandError;
+
+/// A run with a mutant counts as endless once it takes this many times the events or the CPU time of the run without.
+const MAX_SLOWDOWN: u64 = 20;
+
+/// The allowances for short runs.
+const EXTRA_EVENTS: u64 = 100_000;
+const MIN_CPU_SECONDS: u64 = 2;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct TestedMutant {
@@ -20,78 +26,63 @@ pub(crate) struct TestedMutant {
     pub(crate) answer: MutantResult,
 }
 
-/// The runs of one mutant.
 struct MutantTrial {
-    /// Its index among all mutants.
-    mutant: usize,
-    /// The runs to repeat, by their index, and how many of them are done.
+    /// The runs to repeat, as indices into the survey.
     plan: Vec<usize>,
-    done: usize,
-    /// The number of runs that differed from the same run without the mutant.
-    changed: usize,
-    undecided: usize,
+    so_far: UnnoticedRuns,
 }
 
-/// Tries each mutant in at most `most` runs. The answers do not depend on the order in which workers finish.
+/// Tries each mutant in at most `max_runs` runs of the survey, and calls `on_done` with the number of mutants that were
+/// just finished. The runs of one mutant are sequential, so the results do not depend on the number of workers.
 pub(crate) fn trials(
     pool: &mut Pool,
     mutants: Vec<Mutant>,
-    runs: &[SurveyRun],
-    most: usize,
+    survey: &[SurveyRun],
+    max_runs: usize,
     saved: &mut SavedResults,
-    step: &dyn Fn(usize),
+    on_done: &dyn Fn(usize),
 ) -> Result<Vec<TestedMutant>, CommandError> {
-    let saved_answer =
-        |mutant: &Mutant| if mutant.accepted.is_none() { saved.answer(mutant.number) } else { None };
-    let mut answers: Vec<Option<MutantResult>> = mutants.iter().map(saved_answer).collect();
-    let mut trials = Vec::new();
-    for (index, mutant) in
-        mutants.iter().enumerate().filter(|(index, _)| answers[*index].is_none()).collect::<Vec<_>>()
-    {
-        let plan = if mutant.accepted.is_some() { Vec::new() } else { plan(runs, mutant.number, most) };
-        match (&mutant.accepted, plan.is_empty()) {
-            (Some(_), _) => answers[index] = Some(MutantResult::Accepted),
-            (None, true) => answers[index] = Some(MutantResult::Unreached),
-            (None, false) => {
-                trials.push(MutantTrial { mutant: index, plan, done: 0, changed: 0, undecided: 0 })
-            }
+    let mut answers = vec![None; mutants.len()];
+    // The mutants that need runs, by their index, which is also the tag of their requests.
+    let mut waiting = VecDeque::new();
+    for (index, mutant) in mutants.iter().enumerate() {
+        let plan = plan(survey, mutant.number, max_runs);
+        if mutant.accepted.is_some() {
+            answers[index] = Some(MutantResult::Accepted);
+        } else if let Some(answer) = saved.answer(mutant.number) {
+            answers[index] = Some(answer);
+        } else if plan.is_empty() {
+            answers[index] = Some(MutantResult::Unreached);
+        } else {
+            waiting.push_back((index, MutantTrial { plan, so_far: UnnoticedRuns::default() }));
         }
     }
-    // Report as progress the mutants that need no runs.
-    step(mutants.len() - trials.len());
-    let waiting: RefCell<VecDeque<usize>> = RefCell::new((0..trials.len()).collect());
-    let (trials, failed) = (RefCell::new(trials), RefCell::new(None));
+    on_done(mutants.len() - waiting.len());
+    let waiting = RefCell::new(waiting);
+    let running = RefCell::new(BTreeMap::new());
+    let first_error = RefCell::new(None);
     let mut next = || {
-        if failed.borrow().is_some() {
+        if first_error.borrow().is_some() {
             return None;
         }
-        let tag = waiting.borrow_mut().pop_front()?;
-        let trial = &trials.borrow()[tag];
-        let run = &runs[trial.plan[trial.done]];
-        let request = RunRequest::new(&run.story, run.seed, None).under(run.schedule);
-        Some(RunRequest {
-            tag,
-            mutant: Some(mutants[trial.mutant].number),
-            max_events: Some(event_limit(run)),
-            cpu_limit: Some(cpu_limit(run)),
-            ..request
-        })
+        let (tag, trial) = waiting.borrow_mut().pop_front()?;
+        let request = trial.request(survey, mutants[tag].number);
+        running.borrow_mut().insert(tag, trial);
+        Some(RunRequest { tag, ..request })
     };
     pool.drive(&mut next, &mut |request, outcome| {
-        let trial = &mut trials.borrow_mut()[request.tag];
-        match trial.answer(runs, outcome) {
+        let Some(mut trial) = running.borrow_mut().remove(&request.tag) else { return };
+        let Some(answer) = trial.record(survey, outcome) else {
             // Finish this mutant first, since an interruption loses the runs of all unfinished mutants.
-            None => waiting.borrow_mut().push_front(request.tag),
-            Some(answer) => {
-                if let Err(error) = saved.add(mutants[trial.mutant].number, &answer) {
-                    failed.borrow_mut().get_or_insert(error);
-                }
-                answers[trial.mutant] = Some(answer);
-                step(1);
-            }
+            return waiting.borrow_mut().push_front((request.tag, trial));
+        };
+        if let Err(error) = saved.add(mutants[request.tag].number, &answer) {
+            first_error.borrow_mut().get_or_insert(error);
         }
+        answers[request.tag] = Some(answer);
+        on_done(1);
     })?;
-    if let Some(error) = failed.into_inner() {
+    if let Some(error) = first_error.into_inner() {
         return Err(error);
     }
     let tried = mutants.into_iter().zip(answers);
@@ -99,58 +90,55 @@ pub(crate) fn trials(
 }
 
 impl MutantTrial {
-    /// Records the outcome of the latest run. Returns the result once it is known.
-    fn answer(&mut self, runs: &[SurveyRun], outcome: RunResult) -> Option<MutantResult> {
-        let run = &runs[self.plan[self.done]];
-        self.done += 1;
-        if matches!(outcome.verdict, Verdict::Safety | Verdict::Liveness) {
-            return Some(MutantResult::Noticed {
-                check: outcome.violation().map(crate::Violation::portable_signature).unwrap_or_default(),
-                story: outcome.story,
-                seed: outcome.seed,
-                schedule: run.schedule,
-                runs: self.done,
-            });
+    fn request(&self, survey: &[SurveyRun], mutant: u32) -> RunRequest {
+        let original = &survey[self.plan[self.so_far.runs]];
+        RunRequest {
+            mutant: Some(mutant),
+            max_events: Some(MAX_SLOWDOWN * original.events + EXTRA_EVENTS),
+            cpu_limit: Some((MAX_SLOWDOWN * original.cpu_ms).div_ceil(1000).max(MIN_CPU_SECONDS)),
+            ..RunRequest::new(&original.story, original.seed, None).under(original.schedule)
         }
-        // An error of Stormglass itself says nothing about the system either.
-        let is_undecided = matches!(outcome.verdict, Verdict::Undecided | Verdict::Broken);
-        self.undecided += usize::from(is_undecided);
-        self.changed += usize::from(!is_undecided && outcome.digest != run.digest);
-        if self.done < self.plan.len() {
+    }
+
+    /// Records the outcome of the latest run. Returns the result once it is known.
+    fn record(&mut self, survey: &[SurveyRun], outcome: RunResult) -> Option<MutantResult> {
+        let original = &survey[self.plan[self.so_far.runs]];
+        self.so_far.runs += 1;
+        match outcome.verdict {
+            Verdict::Safety | Verdict::Liveness => {
+                let check = outcome.violation().map(crate::Violation::portable_signature).unwrap_or_default();
+                let RunResult { story, seed, .. } = outcome;
+                let runs = self.so_far.runs;
+                return Some(MutantResult::Noticed { story, seed, schedule: original.schedule, check, runs });
+            }
+            // An error of Stormglass itself says nothing about the system either.
+            Verdict::Undecided | Verdict::Broken => self.so_far.undecided += 1,
+            _ => self.so_far.changed += usize::from(outcome.digest != original.digest),
+        }
+        if self.so_far.runs < self.plan.len() {
             return None;
         }
-        let mut stories: Vec<String> = self.plan.iter().map(|run| runs[*run].story.clone()).collect();
+        let mut stories: Vec<String> = self.plan.iter().map(|index| survey[*index].story.clone()).collect();
         stories.sort();
         stories.dedup();
-        let Self { done: runs, changed, undecided, .. } = *self;
-        Some(MutantResult::Unnoticed { stories, runs, changed, undecided })
+        Some(MutantResult::Unnoticed(UnnoticedRuns { stories, ..self.so_far }))
     }
 }
 
-/// Returns up to `most` runs that reach a mutant, round-robin over the stories and fastest first: another
+/// Returns up to `max_runs` runs that reach a mutant, round-robin over the stories and fastest first: another
 /// story finds more than another seed.
-fn plan(runs: &[SurveyRun], mutant: u32, most: usize) -> Vec<usize> {
-    let mut seeds: BTreeMap<&str, usize> = BTreeMap::new();
-    let reaching = runs.iter().enumerate().filter(|(_, run)| run.reached.binary_search(&mutant).is_ok());
-    let mut plan: Vec<(usize, u64, usize)> = reaching
-        .map(|(index, run)| {
-            let round = seeds.entry(&run.story).or_default();
+fn plan(survey: &[SurveyRun], mutant: u32, max_runs: usize) -> Vec<usize> {
+    let mut rounds: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut candidates = Vec::new();
+    for (index, run) in survey.iter().enumerate() {
+        if run.reached.binary_search(&mutant).is_ok() {
+            let round = rounds.entry(&run.story).or_default();
             *round += 1;
-            (*round, run.events, index)
-        })
-        .collect();
-    plan.order();
-    plan.into_iter().take(most).map(|(.., index)| index).collect()
-}
-
-/// Returns the number of events after which a run with a mutant counts as endless.
-fn event_limit(run: &SurveyRun) -> u64 {
-    20 * run.events + 100_000
-}
-
-/// Returns the CPU time, in seconds, after which a run with a mutant counts as hanging.
-fn cpu_limit(run: &SurveyRun) -> u64 {
-    (20 * run.cpu_ms).div_ceil(1000).max(2)
+            candidates.push((*round, run.events, index));
+        }
+    }
+    candidates.order();
+    candidates.into_iter().take(max_runs).map(|(.., index)| index).collect()
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
 //! The parent's handle to one worker process: sends it requests, reads its results, and notices a hang or an exit.
+//! `campaign/protocol.rs` defines the messages.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -14,7 +15,7 @@ use stormglass_sim::guard;
 use super::exit_status::{self, ExitCause, HangLimit};
 use super::limits::Limits;
 use super::protocol::{self, COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
-use crate::outcome::{RunResult, Verdict};
+use crate::outcome::RunResult;
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
 use crate::support::Stopwatch;
@@ -28,8 +29,7 @@ const STDERR_GRACE: Duration = Duration::from_millis(300);
 /// Real time in which a process that has closed its pipes must end.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A run's real-time timeout is its CPU timeout multiplied by this factor. It catches blocked runs,
-/// which use no CPU.
+/// The ratio of a run's real-time timeout to its CPU timeout. The former catches blocked runs, which use no CPU.
 const REAL_TIME_FACTOR: u32 = 10;
 
 /// Real time in which a worker must be ready.
@@ -37,30 +37,28 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What came through a worker's pipes, with the worker's id.
 pub(super) enum WorkerEvent {
-    /// A line of its stdout.
     Stdout(u64, String),
-    /// A line of its stderr.
     Stderr(u64, String),
     /// The end of its stdout: no more answers come.
     StdoutClosed(u64),
-    /// The end of its stderr.
     StderrClosed(u64),
 }
 
 impl WorkerEvent {
     pub(super) fn worker(&self) -> u64 {
-        match self {
-            Self::Stdout(id, _) | Self::Stderr(id, _) | Self::StdoutClosed(id) | Self::StderrClosed(id) => {
-                *id
-            }
-        }
+        let (Self::Stdout(id, _) | Self::Stderr(id, _) | Self::StdoutClosed(id) | Self::StderrClosed(id)) =
+            self;
+        *id
     }
 
     /// Returns the output of the code under test, which may precede a protocol message on the same line.
     pub(super) fn output(&self) -> Option<&str> {
         let (Self::Stdout(_, line) | Self::Stderr(_, line)) = self else { return None };
-        let own = [MARK, RUN_BEGINS].iter().filter_map(|mark| line.find(mark)).min();
-        if own == Some(0) { None } else { Some(&line[..own.unwrap_or(line.len())]) }
+        match [MARK, RUN_BEGINS].iter().filter_map(|mark| line.find(mark)).min() {
+            Some(0) => None,
+            Some(message_start) => Some(&line[..message_start]),
+            None => Some(line),
+        }
     }
 }
 
@@ -70,10 +68,10 @@ pub(super) struct WorkerProcess {
     stdin: Option<ChildStdin>,
     /// The requests without an answer, oldest first. The first one is in progress.
     requests: VecDeque<RunRequest>,
-    /// The number of answers.
     answered: u64,
     /// The real time since the current request began, excluding any time in which the parent was suspended.
     waited: Duration,
+    /// Whether it has sent [`READY`], and so has started successfully.
     ready: bool,
     /// The exceeded limit, if the worker was killed because its run hung.
     hung: Option<HangLimit>,
@@ -98,7 +96,6 @@ pub(super) struct WorkerProcess {
 type UnfinishedRuns = (Option<(RunRequest, ExitCause)>, VecDeque<RunRequest>);
 
 impl WorkerProcess {
-    /// Starts a program as a worker.
     pub(super) fn start(
         id: u64,
         program: &Path,
@@ -142,8 +139,7 @@ impl WorkerProcess {
         self.requests.is_empty()
     }
 
-    /// Returns the number of requests without an answer.
-    pub(super) fn requests(&self) -> usize {
+    pub(super) fn unanswered(&self) -> usize {
         self.requests.len()
     }
 
@@ -205,38 +201,37 @@ impl WorkerProcess {
     }
 
     fn receive(&mut self, message: &str) -> io::Result<Option<(RunRequest, RunResult)>> {
-        // A message is the result of a run unless it begins with one of the keywords of `campaign/protocol.rs`.
         if message == READY {
-            (self.ready, self.waited) = (true, Duration::ZERO);
-            return Ok(None);
-        }
-        if let Some(Ok(millis)) = message.strip_prefix(TIMEOUT).map(str::parse) {
+            self.ready = true;
+            self.waited = Duration::ZERO;
+        } else if let Some(Ok(millis)) = message.strip_prefix(TIMEOUT).map(str::parse) {
             self.timeout = Duration::from_millis(millis);
-            return Ok(None);
-        }
-        if let Some(costs) = message.strip_prefix(COSTS) {
+        } else if let Some(costs) = message.strip_prefix(COSTS) {
             self.costs.add(&serde_json::from_str(costs)?);
-            return Ok(None);
-        }
-        if let Some(nth) = message.strip_prefix(HUNG) {
+        } else if let Some(index) = message.strip_prefix(HUNG) {
             // The run may have been answered since.
-            if nth.parse() == Ok(self.answered) && !self.requests.is_empty() {
+            if index.parse() == Ok(self.answered) && !self.requests.is_empty() {
                 self.kill(HangLimit::Cpu(self.timeout));
             }
-            return Ok(None);
+        } else {
+            return self.receive_answer(message);
         }
+        Ok(None)
+    }
+
+    fn receive_answer(&mut self, message: &str) -> io::Result<Option<(RunRequest, RunResult)>> {
         let (seconds, outcome): (f64, RunResult) = serde_json::from_str(message).map_err(|error| {
             io::Error::other(format!("a worker's answer is not valid ({error}): {message}"))
         })?;
         self.charge(seconds);
+        self.waited = Duration::ZERO;
         // If the worker was killed for this run, that says nothing about the next one.
-        (self.waited, self.hung) = (Duration::ZERO, None);
+        self.hung = None;
         self.timeout = self.limits.timeout();
         self.answered += 1;
         Ok(self.requests.pop_front().map(|request| (request, outcome)))
     }
 
-    /// Counts the CPU time of a run.
     fn charge(&self, seconds: f64) {
         self.cpu_seconds.update(|sum| sum + seconds);
         super::timer::count_run(seconds);
@@ -280,22 +275,15 @@ impl WorkerProcess {
             )));
         }
         let mut requests = std::mem::take(&mut self.requests);
-        let lost = requests.pop_front().map(|request| {
-            let (verdict, violation) = match self.hung {
-                Some(hang) => (Verdict::Liveness, exit_status::hung(hang, &output)),
-                None if from_outside => return (request, ExitCause::Outside(status)),
-                None if exit_status::is_blocked(status, &output) => {
-                    (Verdict::Liveness, exit_status::blocked(&output))
-                }
-                None => (Verdict::Safety, exit_status::ended(status, &output)),
-            };
-            // A dead worker cannot report the run's CPU time. Count the elapsed real time instead,
-            // so that a campaign with a CPU budget still ends.
-            self.charge(self.waited.as_secs_f64());
-            let outcome = exit_status::outcome(&request, verdict, violation, &output);
-            (request, ExitCause::Run(Box::new(outcome)))
-        });
-        Ok((lost, requests))
+        let Some(request) = requests.pop_front() else { return Ok((None, requests)) };
+        if from_outside {
+            return Ok((Some((request, ExitCause::Outside(status))), requests));
+        }
+        // A dead worker cannot report its CPU time. Count real time instead, so that a CPU budget still runs out.
+        self.charge(self.waited.as_secs_f64());
+        let (verdict, violation) = exit_status::classify(self.hung, status, &output);
+        let outcome = exit_status::outcome(&request, verdict, violation, &output);
+        Ok((Some((request, ExitCause::Run(Box::new(outcome)))), requests))
     }
 
     /// Waits for the end of the process, and kills it after a while. Returns whether it ended itself. A

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use super::*;
-use crate::outcome::Violation;
+use crate::outcome::{Verdict, Violation};
 
 /// Returns the witness of the second of two runs, after these events and the end of the process.
 fn witness(events: Vec<WorkerEvent>) -> String {

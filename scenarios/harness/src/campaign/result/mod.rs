@@ -5,15 +5,14 @@ pub(crate) mod never_tested;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use stormglass_sim::property::stated;
 
-use super::format::{FORMAT, ensure_known, first_format};
+use super::format::{self, FORMAT, first_format};
 use super::{CampaignPlan, KnownFailures, Shard, StoryTally, build};
 use crate::outcome::{Verdict, is_default};
 use crate::run::source_coverage::{self, SourceCoverage};
 use crate::story::Story;
-use crate::support::{CommandError, from_bytes, print_note};
+use crate::support::{CommandError, print_note};
 
 /// The result of a campaign, or of one shard of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -60,25 +59,24 @@ pub(crate) struct CampaignResult {
     pub(crate) coverage: Option<SourceCoverage>,
 }
 
-impl CampaignResult {
-    /// Determines the warnings and the verdict.
-    pub(crate) fn new(plan: CampaignPlan, mut stories: Vec<StoryTally>, cpu_ms: u64) -> CampaignResult {
-        for tally in stories.iter_mut() {
-            tally.add_warnings(plan.bug.is_some());
-        }
-        // Warn only for a whole campaign, since another shard may reach the missed assertions.
+/// Gives each story its warnings, and returns the most severe verdict of the stories.
+fn conclude(plan: &CampaignPlan, stories: &mut [StoryTally]) -> Verdict {
+    for tally in stories.iter_mut() {
+        tally.add_warnings(plan.bug.is_some());
+        // Another shard may reach the missed assertions.
         if plan.is_whole() {
-            for tally in stories.iter_mut() {
-                tally.warn_of_missed_assertions();
-            }
+            tally.warn_of_missed_assertions();
         }
-        // Verdicts are ordered by severity.
-        let worst = stories.iter().map(StoryTally::verdict).max().unwrap_or(Verdict::Holds);
-        // A story without any runs makes a whole campaign undecided. It does not affect a single
-        // shard, since other shards may have run the story.
-        let untried = stories.is_empty() || stories.iter().any(StoryTally::is_untried);
-        let verdict = if untried && plan.is_whole() { worst.max(Verdict::Undecided) } else { worst };
-        let (missing, unfinished, unreached) = (Vec::new(), BTreeMap::new(), Vec::new());
+    }
+    let worst = stories.iter().map(StoryTally::verdict).max().unwrap_or(Verdict::Holds);
+    // A story without runs makes the campaign undecided, unless other shards may have run it.
+    let has_untried = stories.is_empty() || stories.iter().any(StoryTally::is_untried);
+    if has_untried && plan.is_whole() { worst.max(Verdict::Undecided) } else { worst }
+}
+
+impl CampaignResult {
+    pub(crate) fn new(plan: CampaignPlan, mut stories: Vec<StoryTally>, cpu_ms: u64) -> CampaignResult {
+        let verdict = conclude(&plan, &mut stories);
         CampaignResult {
             format: FORMAT,
             plan,
@@ -87,10 +85,10 @@ impl CampaignResult {
             story_cpu_ms: Vec::new(),
             incomplete: None,
             is_nondeterministic: false,
-            missing,
-            unfinished,
+            missing: Vec::new(),
+            unfinished: BTreeMap::new(),
             stories,
-            unreached,
+            unreached: Vec::new(),
             unseen_known: Vec::new(),
             coarse_known: Vec::new(),
             corpus_skipped: BTreeMap::new(),
@@ -98,32 +96,28 @@ impl CampaignResult {
         }
     }
 
-    /// Marks the failures listed in `known` as accepted, replacing earlier marks, and recomputes
-    /// the verdict.
+    /// Marks the failures in `known` as accepted, replacing earlier marks, and recomputes the verdict.
     pub(crate) fn accepting(mut self, known: &KnownFailures) -> CampaignResult {
         for tally in &mut self.stories {
             tally.accept(known);
         }
-        let CampaignResult { plan, stories, verdict, .. } =
-            CampaignResult::new(self.plan, self.stories, self.cpu_ms);
-        let mut result = CampaignResult { plan, stories, verdict, ..self }.with_obstacles();
-        result.coarse_known = result.stories.iter().flat_map(|tally| known.coarse(tally)).collect();
-        if result.plan.is_whole() && result.is_complete() {
-            result.unseen_known = result.stories.iter().flat_map(|tally| known.unseen(tally)).collect();
+        self.verdict = conclude(&self.plan, &mut self.stories);
+        self.coarse_known = self.stories.iter().flat_map(|tally| known.coarse_entries(tally)).collect();
+        if self.plan.is_whole() && self.is_complete() {
+            self.unseen_known = self.stories.iter().flat_map(|tally| known.unseen_entries(tally)).collect();
         }
-        result
+        self.with_obstacles()
     }
 
     /// Records the missing and unfinished shards. If there are any, the campaign cannot pass.
-    pub(super) fn without(mut self, missing: Vec<Shard>, unfinished: BTreeMap<Shard, u64>) -> CampaignResult {
-        (self.missing, self.unfinished) = (missing, unfinished);
-        self.with_obstacles()
+    pub(super) fn lacking_shards(self, missing: Vec<Shard>, unfinished: BTreeMap<Shard, u64>) -> Self {
+        CampaignResult { missing, unfinished, ..self }.with_obstacles()
     }
 
     /// Records that the campaign has ended before its last run.
     pub(crate) fn ended_early(mut self, why: String) -> CampaignResult {
         let runs = self.stories.iter().map(|tally| tally.runs).sum();
-        self.unfinished.insert(self.plan.shard.unwrap_or(Shard::WHOLE), runs);
+        self.unfinished.insert(self.plan.shard_or_whole(), runs);
         self.incomplete = Some(why);
         self.with_obstacles()
     }
@@ -158,7 +152,7 @@ impl CampaignResult {
         self.missing.is_empty() && self.unfinished.is_empty()
     }
 
-    /// Adds what no run reached. `stories` are all stories of the program.
+    /// Lists the assertions that no run reached, if the campaign ran all `stories` of this program often enough.
     pub(crate) fn with_unreached(mut self, stories: &[Story]) -> CampaignResult {
         let ran_enough = |story: &Story| {
             self.stories.iter().any(|tally| tally.story == story.name() && tally.runs >= story.seeds_needed())
@@ -199,10 +193,8 @@ impl CampaignResult {
         Ok(crate::support::pretty(&stored)?.into_bytes())
     }
 
-    /// Reads a result from the content of its file.
     pub(super) fn read(content: &[u8]) -> Result<CampaignResult, String> {
-        ensure_known(&from_bytes::<Value>(content).map_err(|error| error.to_string())?)?;
-        let result: CampaignResult = from_bytes(content).map_err(|error| error.to_string())?;
+        let result: CampaignResult = format::parse(content)?;
         if !result.stories.iter().all(StoryTally::is_consistent) {
             Err("its failures do not agree with its counts of runs".to_owned())
         } else if result.plan.matches(&result.stories) {
@@ -216,7 +208,6 @@ impl CampaignResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::Schedules;
     use crate::outcome::{RunResult, Violation};
 
     fn result(shard: Option<Shard>, runs: [u64; 2]) -> CampaignResult {
@@ -231,16 +222,9 @@ mod tests {
         });
         let plan = CampaignPlan {
             stormglass: build().into(),
-            programs: None,
-            variables: None,
-            cpu_budget_ms: None,
             stories: names.map(str::to_owned).into(),
-            from: 0,
-            seeds: None,
             time_ms: Some(1),
             shard,
-            bug: None,
-            schedule: Schedules::Portfolio,
             ..CampaignPlan::default()
         };
         CampaignResult::new(plan, tallies.collect(), 0)
@@ -284,9 +268,10 @@ mod tests {
 
     #[test]
     fn a_campaign_without_one_of_its_parts_is_undecided() {
-        let missing = result(None, [1, 1]).without(vec![Shard { index: 2, of: 2 }], BTreeMap::new());
+        let missing = result(None, [1, 1]).lacking_shards(vec![Shard { index: 2, of: 2 }], BTreeMap::new());
         assert_eq!((missing.verdict, missing.is_complete()), (Verdict::Undecided, false));
         let unfinished = BTreeMap::from([(Shard::WHOLE, 2)]);
-        assert_eq!(result(None, [1, 1]).without(Vec::new(), unfinished).verdict, Verdict::Undecided);
+        let running = result(None, [1, 1]).lacking_shards(Vec::new(), unfinished);
+        assert_eq!(running.verdict, Verdict::Undecided);
     }
 }

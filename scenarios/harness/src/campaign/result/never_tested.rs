@@ -15,7 +15,7 @@ const MAX_FUNCTIONS: usize = 30;
 const MAX_NAME: usize = 200;
 
 #[derive(Clone, Copy, Serialize)]
-#[serde(into = "&str")]
+#[serde(rename_all = "lowercase")]
 enum UntestedKind {
     Setting,
     Fault,
@@ -23,19 +23,6 @@ enum UntestedKind {
     Operation,
     Assertion,
     Function,
-}
-
-impl From<UntestedKind> for &str {
-    fn from(kind: UntestedKind) -> &'static str {
-        match kind {
-            UntestedKind::Setting => "setting",
-            UntestedKind::Fault => "fault",
-            UntestedKind::Action => "action",
-            UntestedKind::Operation => "operation",
-            UntestedKind::Assertion => "assertion",
-            UntestedKind::Function => "function",
-        }
-    }
 }
 
 /// Something that no run has tested.
@@ -59,10 +46,15 @@ struct SourceRange {
 
 impl UntestedItem {
     pub(crate) fn title(&self) -> String {
+        let name = &self.name;
         match self.kind {
+            UntestedKind::Setting => format!("setting {name}"),
+            UntestedKind::Fault => format!("fault {name}"),
+            UntestedKind::Action => format!("action {name}"),
+            UntestedKind::Operation => format!("operation {name}"),
             // The name of an assertion is a sentence, which would read as a statement.
-            UntestedKind::Assertion => format!("reaching \"{}\"", self.name),
-            kind => format!("{} {}", <&str>::from(kind), self.name),
+            UntestedKind::Assertion => format!("reaching \"{name}\""),
+            UntestedKind::Function => format!("function {name}"),
         }
     }
 
@@ -75,14 +67,16 @@ impl UntestedItem {
 impl fmt::Display for UntestedItem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.title())?;
-        self.story.iter().try_for_each(|story| write!(f, " ({story})"))?;
-        self.source.iter().try_for_each(|range| {
-            write!(f, " ({} at {}:{})", counted(range.lines.into(), "line"), range.file, range.line)
-        })
+        if let Some(story) = &self.story {
+            write!(f, " ({story})")?;
+        }
+        let Some(SourceRange { file, line, lines }) = &self.source else { return Ok(()) };
+        write!(f, " ({} at {file}:{line})", counted((*lines).into(), "line"))
     }
 }
 
 impl CampaignResult {
+    /// Lists what each story has left out, then the assertions and the largest functions that no story has reached.
     pub(crate) fn never_tested(&self) -> Vec<UntestedItem> {
         let of_stories = self.stories.iter().filter(|tally| tally.runs > 0).flat_map(of_story);
         let unreached = self.unreached.iter().map(|name| UntestedItem {
@@ -95,6 +89,7 @@ impl CampaignResult {
     }
 }
 
+/// Lists what the story could have exercised, but has a count of 0.
 fn of_story(tally: &StoryTally) -> Vec<UntestedItem> {
     let item = |kind, name| UntestedItem { kind, name, story: Some(tally.story.clone()), source: None };
     let exercised = &tally.tested.exercised;
@@ -103,32 +98,33 @@ fn of_story(tally: &StoryTally) -> Vec<UntestedItem> {
         let unused = values.iter().filter(|(_, counts)| counts.runs == 0);
         items.extend(unused.map(|(value, _)| item(UntestedKind::Setting, format!("{name} = {value}"))));
     }
+    // A cluster test also declares an assertion for each action and operation that must succeed at least once. These
+    // are in `tested.missed`, and are left out so that nothing is listed twice.
+    let is_duplicate = |name: &String| tally.tested.missed.contains_key(name);
     for (kind, counts) in [
         (UntestedKind::Fault, &exercised.faults),
         (UntestedKind::Action, &exercised.actions),
         (UntestedKind::Operation, &exercised.operations),
         (UntestedKind::Assertion, &tally.seen),
     ] {
-        // The events in `missed` repeat what the list has as actions and operations.
-        let unused =
-            counts.iter().filter(|(name, count)| **count == 0 && !tally.tested.missed.contains_key(*name));
+        let unused = counts.iter().filter(|(name, count)| **count == 0 && !is_duplicate(name));
         items.extend(unused.map(|(name, _)| item(kind, name.clone())));
     }
     items
 }
 
 fn largest_functions(coverage: &SourceCoverage) -> Vec<UntestedItem> {
-    let all = coverage
-        .files
-        .iter()
-        .flat_map(|(path, file)| file.functions.iter().map(move |(name, coverage)| (path, name, coverage)));
-    let mut missed: Vec<_> = all.filter(|(.., function)| !function.ran).collect();
-    missed.order_by_key(|(.., function)| Reverse(function.lines));
-    let items = missed.into_iter().take(MAX_FUNCTIONS).map(|(path, name, function)| UntestedItem {
-        kind: UntestedKind::Function,
-        name: format!("{name:.MAX_NAME$}"),
-        story: None,
-        source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
-    });
-    items.collect()
+    let mut items = Vec::new();
+    for (path, file) in &coverage.files {
+        let never_ran = file.functions.iter().filter(|(_, function)| !function.ran);
+        items.extend(never_ran.map(|(name, function)| UntestedItem {
+            kind: UntestedKind::Function,
+            name: format!("{name:.MAX_NAME$}"),
+            story: None,
+            source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
+        }));
+    }
+    items.order_by_key(|item| Reverse(item.source.as_ref().map(|source| source.lines)));
+    items.truncate(MAX_FUNCTIONS);
+    items
 }

@@ -1,23 +1,23 @@
-//! Groups a story's failed runs into distinct failures, and chooses the runs to save as findings.
+//! Groups a story's failed runs into distinct failures, and chooses the runs to save as findings. Also decides
+//! which of them are accepted as *known*, because the user has listed them with `--known` or in the test.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-use super::{StoryTally, add, read_counts};
+use super::{StoryTally, add_counts, read_counts};
 use crate::campaign::{FailureRate, KnownFailures, RunRequest};
 use crate::outcome::{Failure, RunResult};
 
 /// The number of seeds that are listed for one failure.
-pub(super) const SEEDS_PER_FAILURE: usize = 20;
+const SEEDS_PER_FAILURE: usize = 20;
 
 /// The maximum number of distinct failures kept per story and shard. A story can reach this limit
 /// if its claims contain text that differs from run to run.
 pub(super) const MAX_FAILURES: usize = 1000;
 
-/// The number of runs per failure that are saved as findings, lowest seeds first. The run that is easiest to debug is
-/// saved too.
+/// The number of a failure's lowest seeds that are saved as findings, besides the run that is easiest to debug.
 const FILES_PER_FAILURE: usize = 3;
 
 /// One distinct failure, with statistics about all runs that failed with the same signature.
@@ -69,8 +69,7 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) replay: String,
     /// The `replay` arguments of each finding in the corpus that has this failure.
     pub(crate) kept: Vec<&'a str>,
-    /// The statistics of the campaign's runs with this failure, or `None` if only findings from the
-    /// corpus had it.
+    /// The campaign's runs with this failure, or `None` if only findings of the corpus had it.
     pub(crate) runs: Option<&'a FailureGroup>,
     /// The reason that the file of known failures gives for accepting this failure.
     pub(crate) known: Option<&'a String>,
@@ -90,20 +89,20 @@ pub(crate) enum Rejection {
 }
 
 impl FailureGroup {
-    pub(super) fn merge(&mut self, other: &Self) {
+    /// Adds the runs of `other`. Keeps the findings with the lowest seeds, and the one that is easiest to debug.
+    fn merge(&mut self, other: &Self) {
         self.count += other.count;
-        add(&mut self.schedules, &other.schedules);
-        add(&mut self.strategies, &other.strategies);
+        add_counts(&mut self.schedules, &other.schedules);
+        add_counts(&mut self.strategies, &other.strategies);
         self.seeds.extend(&other.seeds);
         self.seeds.sort_unstable();
         self.seeds.truncate(SEEDS_PER_FAILURE);
-        // When another run displaces a saved finding, the displaced file stays on disk, so a
-        // failure can have more files than are listed here.
-        let saved = &self.seeds[..self.seeds.len().min(FILES_PER_FAILURE)];
+        // The file of a finding that is dropped here stays on disk.
+        let lowest = &self.seeds[..self.seeds.len().min(FILES_PER_FAILURE)];
         self.findings.extend_from_slice(&other.findings);
         self.findings.sort();
-        let smallest = self.findings.first().map(|sample| sample.seed);
-        self.findings.retain(|sample| saved.contains(&sample.seed) || Some(sample.seed) == smallest);
+        let easiest = self.findings.first().map(|sample| sample.seed);
+        self.findings.retain(|sample| lowest.contains(&sample.seed) || Some(sample.seed) == easiest);
         if other.first.seed < self.first.seed {
             self.first = other.first.clone();
         }
@@ -113,36 +112,53 @@ impl FailureGroup {
 impl StoryTally {
     /// Adds a run to the statistics of each distinct failure that occurred in it.
     pub(super) fn count_failures(&mut self, outcome: &RunResult) -> TallyUpdate {
-        let mut counted = TallyUpdate::default();
-        let Some(others) = outcome.failures.len().checked_sub(1) else { return counted };
+        let mut update = TallyUpdate::default();
+        let Some(others) = outcome.failures.len().checked_sub(1) else { return update };
         let RunResult { seed, schedule, events, .. } = *outcome;
         let file = RunRequest::of(outcome).name() + ".json";
-        let faults = outcome.tested.faults.values().sum();
-        let run = FailureGroup {
+        let sample = SavedSample { others, faults: outcome.tested.faults.values().sum(), events, seed, file };
+        let this_run = FailureGroup {
             count: 1,
             schedules: BTreeMap::from([(schedule, 1)]),
             strategies: outcome.tested.strategies.clone(),
             seeds: vec![seed],
             first: outcome.clone(),
-            findings: vec![SavedSample { others, faults, events, seed, file }],
+            findings: vec![sample.clone()],
         };
         let mut is_uncounted = false;
-        for key in outcome.failures.iter().map(|it| it.identity.key()) {
-            if let Some(failure) = self.failures.get_mut(&key) {
-                // Save the run if it is the easiest to debug so far, or has one of the lowest seeds.
-                counted.needs_file |= failure.findings.iter().all(|saved| run.findings[0] < *saved);
-                failure.merge(&run);
-                counted.needs_file |=
-                    failure.seeds.partition_point(|lower| *lower <= seed) <= FILES_PER_FAILURE;
+        for key in outcome.failures.iter().map(|failure| failure.identity.key()) {
+            if let Some(group) = self.failures.get_mut(&key) {
+                let is_easiest = group.findings.iter().all(|saved| sample < *saved);
+                group.merge(&this_run);
+                let has_low_seed = group.seeds.partition_point(|other| *other <= seed) <= FILES_PER_FAILURE;
+                update.needs_file |= is_easiest || has_low_seed;
             } else if self.failures.len() < MAX_FAILURES {
-                self.failures.insert(key, run.clone());
-                counted = TallyUpdate { is_new: true, needs_file: true };
+                self.failures.insert(key, this_run.clone());
+                update = TallyUpdate { is_new: true, needs_file: true };
             } else {
                 is_uncounted = true;
             }
         }
         self.uncounted_failures += u64::from(is_uncounted);
-        counted
+        update
+    }
+
+    /// Adds the failures of another shard. One stays known only if every shard in which it occurred has listed it.
+    pub(super) fn merge_failures(&mut self, other: &StoryTally) {
+        let reports = self.failure_reports().chain(other.failure_reports());
+        let unlisted = reports.filter(|report| report.known.is_none() && report.rejection.is_none());
+        let unlisted: Vec<_> = unlisted.map(|report| report.failure.identity.key()).collect();
+        self.known.extend(other.known.clone());
+        self.known.retain(|key, _| !unlisted.contains(key));
+        self.known_rates.extend(other.known_rates.clone());
+        for (key, group) in &other.failures {
+            self.failures
+                .entry(key.clone())
+                .and_modify(|own| own.merge(group))
+                .or_insert_with(|| group.clone());
+        }
+        self.regressions.extend(other.regressions.clone());
+        self.corpus_failures.extend(other.corpus_failures.clone());
     }
 
     /// Returns each distinct failure once, beginning with those that only occurred in the corpus.
@@ -155,15 +171,15 @@ impl StoryTally {
                 of_corpus.entry(failure.identity.key()).or_insert_with(report).kept.push(replay);
             }
         }
-        let of_seeds = self.failures.iter().filter_map(|(key, group)| {
-            // Pick the run's failure that matches `key`. If none does, take its first one: the
-            // result may come from an older version, which computed keys differently.
+        let mut of_seeds = Vec::new();
+        for (key, group) in &self.failures {
+            // If no failure of the run has `key`, take its first one: an older version computed keys differently.
             let failures = &group.first.failures;
-            let failure = failures.iter().find(|it| it.identity.key() == *key).or(failures.first())?;
-            let kept = of_corpus.remove(key).map(|it| it.kept).unwrap_or_default();
-            Some(FailureReport { kept, ..self.report(failure, &group.first, Some(group)) })
-        });
-        let of_seeds = Vec::from_iter(of_seeds);
+            let matching = failures.iter().find(|failure| failure.identity.key() == *key);
+            let Some(failure) = matching.or(failures.first()) else { continue };
+            let kept = of_corpus.remove(key).map(|report| report.kept).unwrap_or_default();
+            of_seeds.push(FailureReport { kept, ..self.report(failure, &group.first, Some(group)) });
+        }
         of_corpus.into_values().chain(of_seeds)
     }
 
@@ -174,51 +190,49 @@ impl StoryTally {
         runs: Option<&'a FailureGroup>,
     ) -> FailureReport<'a> {
         let key = failure.identity.key();
-        let listed = self.known.get(&key);
-        let rate = FailureRate { failed: runs.map_or(0, |it| it.count), runs: self.runs };
-        let rejection = listed.and(match self.known_rates.get(&key) {
-            _ if self.regressions.contains(&key) => Some(Rejection::Regression),
-            Some(stated) if rate.is_clearly_above(*stated) => Some(Rejection::AboveRate(*stated)),
-            _ => None,
-        });
-        FailureReport {
-            failure,
-            outcome,
-            replay: outcome.reference(),
-            kept: Vec::new(),
-            runs,
-            known: listed.filter(|_| rejection.is_none()),
-            known_rate: self.known_rates.get(&key).copied(),
-            rejection,
-        }
+        let reason = self.known.get(&key);
+        let known_rate = self.known_rates.get(&key).copied();
+        let rate = FailureRate { failed: runs.map_or(0, |group| group.count), runs: self.runs };
+        let rejection = if reason.is_none() {
+            None
+        } else if self.regressions.contains(&key) {
+            Some(Rejection::Regression)
+        } else {
+            known_rate.filter(|stated| rate.is_clearly_above(*stated)).map(Rejection::AboveRate)
+        };
+        let known = if rejection.is_none() { reason } else { None };
+        let replay = outcome.reference();
+        FailureReport { failure, outcome, replay, kept: Vec::new(), runs, known, known_rate, rejection }
     }
 
     /// Marks the failures that `known` lists, replacing any earlier marks.
     pub(crate) fn accept(&mut self, known: &KnownFailures) {
-        let listed = self
-            .failure_reports()
-            .filter_map(|it| Some((it.failure.identity.key(), known.entry(it.failure, &self.story)?)));
-        let listed = Vec::from_iter(listed);
-        self.known = listed.iter().map(|(key, entry)| (key.clone(), entry.reason.clone())).collect();
-        self.known_rates = listed.into_iter().filter_map(|(key, entry)| Some((key, entry.rate?))).collect();
+        let mut reasons = BTreeMap::new();
+        let mut rates = BTreeMap::new();
+        for FailureReport { failure, .. } in self.failure_reports() {
+            let Some(entry) = known.entry(failure, &self.story) else { continue };
+            reasons.insert(failure.identity.key(), entry.reason.clone());
+            rates.extend(entry.rate.map(|rate| (failure.identity.key(), rate)));
+        }
+        self.known = reasons;
+        self.known_rates = rates;
     }
 
-    /// Returns whether the listed failures agree with the counts of runs, as they do unless a file
-    /// is damaged.
+    /// Returns whether the listed failures agree with the counts of runs, as they do unless a file is damaged.
     pub(in crate::campaign) fn is_consistent(&self) -> bool {
-        let listed =
-            self.failures.values().fold(self.uncounted_failures, |sum, it| sum.saturating_add(it.count));
+        let is_valid = |group: &FailureGroup| group.count <= self.runs && !group.first.failures.is_empty();
+        let counts = self.failures.values().map(|group| group.count);
+        let listed = counts.fold(self.uncounted_failures, u64::saturating_add);
         listed >= self.safety_violated.saturating_add(self.liveness_violated)
-            && self.failures.values().all(|it| it.count <= self.runs && !it.first.failures.is_empty())
+            && self.failures.values().all(is_valid)
             && self.known_rates.values().all(|rate| rate.is_possible())
     }
 
-    /// Warns if one entry in the `--known` file matches several distinct failures, since it could
-    /// hide a new bug.
+    /// Warns if one known entry matches several distinct failures, since it could hide a new bug.
     pub(super) fn warn_of_shared_ids(&mut self) {
         let mut counts = BTreeMap::<String, u64>::new();
-        for failure in self.failure_reports().filter(|failure| failure.known.is_some()) {
-            *counts.entry(failure.failure.identity.id()).or_default() += 1;
+        for report in self.failure_reports().filter(|report| report.known.is_some()) {
+            *counts.entry(report.failure.identity.id()).or_default() += 1;
         }
         for (id, count) in counts.into_iter().filter(|(_, count)| *count > 1) {
             self.warnings.push(format!(

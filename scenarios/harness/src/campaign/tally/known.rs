@@ -1,5 +1,4 @@
-//! The failures that are counted but do not fail a campaign: those of the `--known` file, and of a test's setting
-//! `known`.
+//! The failures that are counted but fail no campaign: those of the `--known` file and of a test's setting `known`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -9,7 +8,6 @@ use crate::outcome::{Failure, ID_LENGTH, RunOptions, names_story_file};
 use crate::story::Story;
 use crate::support::{CommandError, printable};
 
-/// The entries in a file of known failures.
 #[derive(Default)]
 pub(crate) struct KnownFailures {
     entries: Vec<KnownFailure>,
@@ -67,31 +65,37 @@ impl KnownFailures {
         text.len() == ID_LENGTH && text.chars().all(|c| c.is_ascii_hexdigit())
     }
 
-    fn of<'a>(&'a self, story: &'a str) -> impl Iterator<Item = &'a KnownFailure> {
+    fn of_story<'a>(&'a self, story: &'a str) -> impl Iterator<Item = &'a KnownFailure> {
         self.entries.iter().filter(move |entry| is_same_story(&entry.story, story))
     }
 
-    /// Returns the rules under which a story runs with these failures known.
+    /// Returns the options with which a run of `story` continues past its known failures.
     pub(crate) fn rules(&self, story: &str) -> RunOptions {
-        RunOptions { known: self.of(story).map(|entry| entry.id.clone()).collect(), ..RunOptions::default() }
+        let known = self.of_story(story).map(|entry| entry.id.clone()).collect();
+        RunOptions { known, ..RunOptions::default() }
     }
 
     /// Returns the entry that lists a failure. An entry with its current id is preferred to one with an older id.
     pub(crate) fn entry<'a>(&'a self, failure: &Failure, story: &'a str) -> Option<&'a KnownFailure> {
-        failure.listable_ids().find_map(|id| self.of(story).find(|entry| entry.id == id))
+        failure.listable_ids().find_map(|id| self.of_story(story).find(|entry| entry.id == id))
     }
 
     /// Returns a message for each known failure of the tally's story that did not occur in any run.
-    pub(crate) fn unseen(&self, tally: &StoryTally) -> Vec<String> {
+    pub(crate) fn unseen_entries(&self, tally: &StoryTally) -> Vec<String> {
         let seen: BTreeSet<_> = tally.failure_reports().flat_map(|report| report.failure.ids()).collect();
         let runs = tally.runs;
-        self.of(&tally.story).filter(|entry| !seen.contains(&entry.id)).map(|KnownFailure { place, id, reason, .. }| {
-            format!("{place}: the known failure {id} ({reason}) did not occur in {runs} runs; remove it if it is fixed")
-        }).collect()
+        let unseen = self.of_story(&tally.story).filter(|entry| !seen.contains(&entry.id));
+        let message = |KnownFailure { place, id, reason, .. }: &KnownFailure| {
+            format!(
+                "{place}: the known failure {id} ({reason}) did not occur in {runs} runs; remove it if it is fixed"
+            )
+        };
+        unseen.map(message).collect()
     }
 
     /// Returns a message for each entry that matches failures by the less specific id of an earlier version.
-    pub(crate) fn coarse(&self, tally: &StoryTally) -> Vec<String> {
+    pub(crate) fn coarse_entries(&self, tally: &StoryTally) -> Vec<String> {
+        // The current ids of the failures that each such entry matches.
         let mut finer = BTreeMap::<_, Vec<String>>::new();
         for report in tally.failure_reports() {
             let id = report.failure.identity.id();
@@ -123,15 +127,15 @@ impl KnownFailure {
             ));
         }
         let (story, reason) = rest.split_once(':').unwrap_or((rest, ""));
-        let is_rate =
+        let looks_like_rate =
             |word: &str| word.contains(['/', '%']) && word.chars().all(|c| "0123456789/%.,-".contains(c));
-        let (rate, story) = match story.trim().split_once(char::is_whitespace).unwrap_or((story.trim(), "")) {
-            (word, story) if is_rate(word) => {
-                let invalid =
-                    || format!("`{word:.40}` is not a rate; write the failed runs and all runs, as in 3/200");
-                (Some(FailureRate::parse(word).ok_or_else(invalid)?), story)
-            }
-            _ => (None, story),
+        let (first_word, rest) = story.trim().split_once(char::is_whitespace).unwrap_or((story.trim(), ""));
+        let invalid_rate =
+            || format!("`{first_word:.40}` is not a rate; write the failed runs and all runs, as in 3/200");
+        let (rate, story) = if looks_like_rate(first_word) {
+            (Some(FailureRate::parse(first_word).ok_or_else(invalid_rate)?), rest)
+        } else {
+            (None, story)
         };
         if story.trim().is_empty() || reason.trim().is_empty() {
             return Err(format!("an entry needs a story and a reason: `{id} STORY: REASON`"));

@@ -1,4 +1,7 @@
-//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings.
+//! Sums up the runs of one story, and derives the story's verdict from them.
+//!
+//! A *known* failure is one that the user has listed as accepted, so it does not affect the verdict. A *warning* is a
+//! reason why the runs prove too little, and makes the story undecided.
 
 mod failures;
 pub(crate) mod known;
@@ -29,8 +32,8 @@ const MAX_INCONCLUSIVE_PERCENT: u64 = 2;
 /// The minimum number of runs for that percentage to apply.
 const MIN_RUNS_FOR_PERCENTAGE: u64 = 100;
 
-/// The sum of all runs of one story.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+/// The sum of all runs of one story. A *signature key* is the text that identifies a distinct failure.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoryTally {
     pub(crate) story: String,
     pub(crate) runs: u64,
@@ -55,8 +58,7 @@ pub(crate) struct StoryTally {
     pub(crate) schedules: BTreeMap<Schedule, u64>,
     /// The longest time from the end of the faults until the system had recovered, in virtual nanoseconds.
     pub(crate) slowest_convergence_ns: u64,
-    /// The number of times that each event occurred. Includes the events that the story declares, even those
-    /// with 0.
+    /// How often each event occurred. The events that the story declares are listed even with 0.
     pub(crate) seen: EventCounts,
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     pub(crate) tested: Tested,
@@ -67,15 +69,13 @@ pub(crate) struct StoryTally {
     /// The number of failed runs beyond [`MAX_FAILURES`] distinct failures.
     #[serde(default, rename = "further")]
     pub(crate) uncounted_failures: u64,
-    /// The findings of the corpus that still fail, by the arguments that replay them. They count in no field
-    /// above.
+    /// The findings of the corpus that still fail, by their replay arguments. They count in no field above.
     #[serde(default, rename = "again", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) corpus_failures: BTreeMap<String, RunResult>,
     /// Whether no finding of the corpus ran, because their stories are gone.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) corpus_orphaned: bool,
-    /// The known failures that occurred: maps each signature key to the reason in the `--known`
-    /// file.
+    /// The known failures that occurred: for each signature key, the reason in the `--known` file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, String>,
     /// The failure rates that the `--known` file states, by signature key.
@@ -92,15 +92,15 @@ pub(crate) struct StoryTally {
     failed_with_all_checks: u64,
     /// The number of runs that tested nothing only because their partitions blocked no message, or because no read
     /// followed their faults.
-    #[serde(default, skip_serializing_if = "is_default")]
-    unblocked: u64,
+    #[serde(default, rename = "unblocked", skip_serializing_if = "is_default")]
+    runs_with_unnoticed_faults: u64,
     /// The checks that did not run in some failed run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     skipped_checks: BTreeSet<String>,
     /// The number of failed runs that also lacked the evidence for a pass, by the missing evidence. If all failures are
     /// known, these count as runs that tested nothing.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    nothing_else: BTreeMap<String, u64>,
+    #[serde(default, rename = "nothing_else", skip_serializing_if = "BTreeMap::is_empty")]
+    failed_without_evidence: BTreeMap<String, u64>,
     /// The reasons why the story is undecided although no run failed.
     #[serde(rename = "reproaches")]
     pub(crate) warnings: Vec<String>,
@@ -109,8 +109,7 @@ pub(crate) struct StoryTally {
     /// The number of runs after which an event that never occurred causes a warning.
     #[serde(rename = "enough")]
     pub(crate) min_runs: u64,
-    /// The kind of system that the runs tested. `None` for `StoryKind::Linked` and in results written
-    /// by older versions.
+    /// The kind of system that was tested. `None` for `StoryKind::Linked` and in results of older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     profile: Option<StoryKind>,
 }
@@ -119,37 +118,10 @@ impl StoryTally {
     pub(crate) fn new(story: &Story) -> StoryTally {
         StoryTally {
             story: story.name().into(),
-            runs: 0,
-            holds: 0,
-            safety_violated: 0,
-            liveness_violated: 0,
-            undecided: 0,
-            inconclusive: 0,
-            broken: 0,
-            events: 0,
-            simulated_ns: 0,
-            costs: PhaseCosts::default(),
-            schedules: BTreeMap::new(),
-            slowest_convergence_ns: 0,
             seen: story.expected().iter().map(|event| ((*event).to_owned(), 0)).collect_by_insert(),
-            tested: Tested::default(),
-            rehearsal: RehearsalSummary::default(),
-            failures: BTreeMap::new(),
-            uncounted_failures: 0,
-            corpus_failures: BTreeMap::new(),
-            corpus_orphaned: false,
-            known: BTreeMap::new(),
-            known_rates: BTreeMap::new(),
-            regressions: BTreeSet::new(),
-            ended_early: 0,
-            failed_with_all_checks: 0,
-            skipped_checks: BTreeSet::new(),
-            unblocked: 0,
-            nothing_else: BTreeMap::new(),
-            warnings: Vec::new(),
             expected: story.expected().iter().map(|event| (*event).to_owned()).collect(),
             min_runs: story.seeds_needed(),
-            profile: None,
+            ..StoryTally::default()
         }
     }
 
@@ -166,7 +138,7 @@ impl StoryTally {
             (&mut self.uncounted_failures, other.uncounted_failures),
             (&mut self.ended_early, other.ended_early),
             (&mut self.failed_with_all_checks, other.failed_with_all_checks),
-            (&mut self.unblocked, other.unblocked),
+            (&mut self.runs_with_unnoticed_faults, other.runs_with_unnoticed_faults),
             (&mut self.events, other.events),
         ] {
             *sum += count;
@@ -174,67 +146,49 @@ impl StoryTally {
         self.simulated_ns = self.simulated_ns.saturating_add(other.simulated_ns);
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(other.slowest_convergence_ns);
         self.profile = self.profile.or(other.profile);
-        add(&mut self.seen, &other.seen);
+        add_counts(&mut self.seen, &other.seen);
         self.tested.add(&other.tested);
         self.costs.add(&other.costs);
-        add(&mut self.schedules, &other.schedules);
-        // After merging, a failure counts as known only if it was marked as known in every shard
-        // where it occurred.
-        let unknown = self
-            .failure_reports()
-            .chain(other.failure_reports())
-            .filter(|it| it.known.is_none() && it.rejection.is_none());
-        let unknown = Vec::from_iter(unknown.map(|it| it.failure.identity.key()));
-        self.known.extend(other.known.clone());
-        self.known_rates.extend(other.known_rates.clone());
-        self.known.retain(|key, _| !unknown.contains(key));
-        for (key, failure) in &other.failures {
-            self.failures
-                .entry(key.clone())
-                .and_modify(|own| own.merge(failure))
-                .or_insert_with(|| failure.clone());
-        }
+        add_counts(&mut self.schedules, &other.schedules);
+        self.merge_failures(other);
         self.skipped_checks.extend(other.skipped_checks.clone());
         if is_default(&self.rehearsal) {
             self.rehearsal.clone_from(&other.rehearsal);
         }
         self.corpus_orphaned |= other.corpus_orphaned;
-        self.regressions.extend(other.regressions.clone());
-        add(&mut self.nothing_else, &other.nothing_else);
-        self.corpus_failures.extend(other.corpus_failures.clone());
+        add_counts(&mut self.failed_without_evidence, &other.failed_without_evidence);
     }
 
+    /// Adds a run: its statistics, its verdict and its failures.
     pub(crate) fn count(&mut self, outcome: &RunResult) -> TallyUpdate {
         self.runs += 1;
         self.events += outcome.events;
         self.costs.add(&outcome.costs);
         self.simulated_ns = self.simulated_ns.saturating_add(outcome.at_ns);
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
-        let tested = &outcome.tested;
-        self.tested.add(tested);
-        self.unblocked += u64::from(matches!(
-            outcome.gaps[..],
-            [MissingEvidence::NoTrafficBlocked | MissingEvidence::FaultsUnobserved]
-        ));
-        self.profile = Some(outcome.profile).filter(|it| *it != StoryKind::Linked).or(self.profile);
-        add(&mut self.seen, &outcome.seen);
-        let schedule = BTreeMap::from([(outcome.schedule, 1)]);
-        add(&mut self.schedules, &schedule);
-        if outcome.violation_kind() == Some(ViolationKind::Untested) && tested.untested_runs() > 0 {
-            // Do not count a run that tested nothing as undecided. Such runs affect the story's
-            // verdict only if they are the majority.
+        self.tested.add(&outcome.tested);
+        if let [MissingEvidence::NoTrafficBlocked | MissingEvidence::FaultsUnobserved] = outcome.gaps[..] {
+            self.runs_with_unnoticed_faults += 1;
+        }
+        if outcome.profile != StoryKind::Linked {
+            self.profile = Some(outcome.profile);
+        }
+        add_counts(&mut self.seen, &outcome.seen);
+        *self.schedules.entry(outcome.schedule).or_default() += 1;
+        if outcome.violation_kind() == Some(ViolationKind::Untested) && outcome.tested.untested_runs() > 0 {
+            // A run that tested nothing is not counted as undecided. Such runs matter only if they are the majority.
             return TallyUpdate::default();
         }
-        *match outcome.verdict {
-            Verdict::Holds => &mut self.holds,
-            Verdict::Excused => &mut self.inconclusive,
-            Verdict::Undecided => &mut self.undecided,
-            Verdict::Liveness => &mut self.liveness_violated,
-            Verdict::Safety => &mut self.safety_violated,
-            Verdict::Broken => &mut self.broken,
-        } += 1;
-        if outcome.failures.iter().any(|it| it.is_of_system()) {
-            self.count_gaps_of_failed_run(&outcome.gaps);
+        match outcome.verdict {
+            Verdict::Holds => self.holds += 1,
+            Verdict::Excused => self.inconclusive += 1,
+            Verdict::Undecided => self.undecided += 1,
+            Verdict::Liveness => self.liveness_violated += 1,
+            Verdict::Safety => self.safety_violated += 1,
+            Verdict::Broken => self.broken += 1,
+        }
+        if outcome.failures.iter().any(|failure| failure.is_of_system()) {
+            self.count_missing_evidence(&outcome.gaps);
             // A run without a digest lost its process, and so did not reach its checks.
             self.failed_with_all_checks += u64::from(outcome.gaps.is_empty() && outcome.digest.is_some());
         }
@@ -242,21 +196,21 @@ impl StoryTally {
     }
 
     /// Records which evidence a failed run lacks. That matters if its failures are accepted as known.
-    fn count_gaps_of_failed_run(&mut self, gaps: &[MissingEvidence]) {
-        for gap in gaps {
-            if let MissingEvidence::CheckSkipped { check } = gap {
+    fn count_missing_evidence(&mut self, missing: &[MissingEvidence]) {
+        for evidence in missing {
+            if let MissingEvidence::CheckSkipped { check } = evidence {
                 self.skipped_checks.insert(check.clone());
             }
         }
-        match MissingEvidence::worst(gaps) {
+        match MissingEvidence::worst(missing) {
             Some(
                 MissingEvidence::StoryUnfinished
                 | MissingEvidence::ClientsEndedBeforeStorm
                 | MissingEvidence::ClientsEndedBeforeFault,
             ) => self.ended_early += 1,
-            // A suspicious gap is a failure of its own.
-            Some(gap) if gap.weight() != Severity::Suspicious => {
-                *self.nothing_else.entry(gap.summary()).or_default() += 1
+            // If the lack is suspicious, it is a failure of its own.
+            Some(worst) if worst.weight() != Severity::Suspicious => {
+                *self.failed_without_evidence.entry(worst.summary()).or_default() += 1
             }
             _ => {}
         }
@@ -271,23 +225,24 @@ impl StoryTally {
     pub(crate) fn untested(&self) -> BTreeMap<String, u64> {
         let mut nothing = self.tested.nothing.clone();
         if self.has_only_known_failures() {
-            add(&mut nothing, &self.nothing_else);
+            add_counts(&mut nothing, &self.failed_without_evidence);
         }
         nothing
     }
 
     /// Returns whether too few runs tested something. A test cannot control whether a partition blocks a message, so
-    /// the runs in `unblocked` are left out, provided that another run tested something.
+    /// the runs with unnoticed faults are left out, provided that another run tested something.
     pub(crate) fn is_mostly_untested(&self) -> bool {
-        let neutral = if self.unblocked < self.runs && self.tested_runs() > 0 { self.unblocked } else { 0 };
-        is_mostly_untested(self.runs - neutral, self.untested().values().sum::<u64>().saturating_sub(neutral))
+        let unnoticed = self.runs_with_unnoticed_faults;
+        let left_out = if unnoticed < self.runs && self.tested_runs() > 0 { unnoticed } else { 0 };
+        let untested: u64 = self.untested().values().sum();
+        is_mostly_untested(self.runs - left_out, untested.saturating_sub(left_out))
     }
 
     /// Returns the number of runs that tested something and reached a verdict.
-    pub(crate) fn tested_runs(&self) -> u64 {
-        self.runs.saturating_sub(
-            self.untested().values().sum::<u64>() + self.undecided + self.broken + self.inconclusive,
-        )
+    fn tested_runs(&self) -> u64 {
+        let untested: u64 = self.untested().values().sum();
+        self.runs.saturating_sub(untested + self.undecided + self.broken + self.inconclusive)
     }
 
     /// Returns the number of runs that tested something and reached all their checks.
@@ -299,11 +254,12 @@ impl StoryTally {
 
     /// Returns a line for each reason why runs tested nothing.
     pub(crate) fn untested_lines(&self) -> Vec<String> {
-        Vec::from_iter(self.untested().into_iter().map(|(why, count)| {
+        let line = |(why, count): (String, u64)| {
             let share =
                 if count < self.runs { format!(" in {count} of {} runs", self.runs) } else { String::new() };
             format!("nothing was tested{share}: {}", printable(&why))
-        }))
+        };
+        self.untested().into_iter().map(line).collect()
     }
 
     /// Returns whether the story has no runs, and neither the corpus nor the rehearsal has decided its verdict.
@@ -311,8 +267,8 @@ impl StoryTally {
         self.runs == 0 && self.corpus_failures.is_empty() && !self.cannot_work()
     }
 
-    /// Determines the warnings. With a planted bug, a story is not expected to reach everything.
-    pub(crate) fn add_warnings(&mut self, has_bug: bool) {
+    /// Replaces the warnings. With a planted bug, a story is not expected to reach everything.
+    pub(crate) fn add_warnings(&mut self, has_planted_bug: bool) {
         self.warnings.clear();
         self.warnings.extend(self.rehearsal_obstacle());
         self.warn_of_shared_ids();
@@ -337,9 +293,13 @@ impl StoryTally {
                 format!("{} was never checked, because a known failure ended every run", printable(check))
             }));
         }
-        if has_bug {
-            return;
+        if !has_planted_bug {
+            self.warn_of_inconclusive_runs();
+            self.warn_of_unseen_events();
         }
+    }
+
+    fn warn_of_inconclusive_runs(&mut self) {
         if self.runs > 0 && self.inconclusive == self.runs {
             self.warnings.push(format!("all {} runs were inconclusive", self.runs));
         } else if self.runs >= MIN_RUNS_FOR_PERCENTAGE
@@ -350,11 +310,12 @@ impl StoryTally {
                 self.inconclusive, self.runs
             ));
         }
-        if self.runs >= self.min_runs {
-            for event in &self.expected {
-                if self.seen.get(event).is_none_or(|times| *times == 0) {
-                    self.warnings.push(format!("never seen in {} runs: {event}", self.runs));
-                }
+    }
+
+    fn warn_of_unseen_events(&mut self) {
+        for event in &self.expected {
+            if self.runs >= self.min_runs && self.seen.get(event).is_none_or(|times| *times == 0) {
+                self.warnings.push(format!("never seen in {} runs: {event}", self.runs));
             }
         }
     }
@@ -370,33 +331,31 @@ impl StoryTally {
         }
     }
 
-    /// Returns the most severe verdict of all runs, ignoring known failures. If the story has a
-    /// warning, the verdict is undecided or worse.
+    /// Returns the most severe verdict of the runs, without known failures. A warning makes it at least undecided.
     pub(crate) fn verdict(&self) -> Verdict {
-        // The counts include known failures. If there are any, use the distinct failures instead, provided that none
-        // was dropped.
-        let has_known = !self.known.is_empty() && self.uncounted_failures == 0;
-        let unless_known = |count| if has_known { 0 } else { count };
-        let unexpected = self.failure_reports().filter(|failure| failure.known.is_none());
-        let counts = [
-            (self.broken, Verdict::Broken),
-            (unless_known(self.safety_violated), Verdict::Safety),
-            (unless_known(self.liveness_violated), Verdict::Liveness),
-            (unless_known(self.undecided) + self.warnings.len() as u64, Verdict::Undecided),
-        ];
-        let runs = counts.into_iter().find(|(count, _)| *count > 0).map(|(_, verdict)| verdict);
-        runs.into_iter().chain(unexpected.map(|it| it.failure.verdict)).max().unwrap_or(Verdict::Holds)
+        let unexpected = self.failure_reports().filter(|report| report.known.is_none());
+        let mut verdicts: Vec<_> = unexpected.map(|report| report.failure.verdict).collect();
+        // The counts of failed runs include known failures. If there are any, rely on the distinct failures above,
+        // provided that none was dropped.
+        let uses_counts = self.known.is_empty() || self.uncounted_failures > 0;
+        if self.broken > 0 {
+            verdicts.push(Verdict::Broken);
+        } else if uses_counts && self.safety_violated > 0 {
+            verdicts.push(Verdict::Safety);
+        } else if uses_counts && self.liveness_violated > 0 {
+            verdicts.push(Verdict::Liveness);
+        } else if uses_counts && self.undecided > 0 || !self.warnings.is_empty() {
+            verdicts.push(Verdict::Undecided);
+        }
+        verdicts.into_iter().max().unwrap_or(Verdict::Holds)
     }
 }
 
-fn add<K: Ord + Clone>(sums: &mut BTreeMap<K, u64>, counts: &BTreeMap<K, u64>) {
+fn add_counts<K: Ord + Clone>(sums: &mut BTreeMap<K, u64>, counts: &BTreeMap<K, u64>) {
     for (key, count) in counts {
         *sums.entry(key.clone()).or_default() += count;
     }
 }
-
-#[cfg(test)]
-mod tests;
 
 /// Reads the number of runs under each schedule. In files of version 0.1.0 several names mean one schedule.
 pub(super) fn read_counts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<Schedule, u64>, D::Error> {
@@ -406,3 +365,6 @@ pub(super) fn read_counts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap
     }
     Ok(counts)
 }
+
+#[cfg(test)]
+mod tests;

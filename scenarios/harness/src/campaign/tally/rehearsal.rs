@@ -1,5 +1,4 @@
-//! Decides from a story's rehearsal, its run without faults, whether the campaign can test the story, and what to warn
-//! about.
+//! Decides from a story's rehearsal, its run without faults, whether it can be tested, and what to warn about.
 
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +42,7 @@ pub(crate) fn request(story: &Story) -> RunRequest {
 impl RehearsalSummary {
     /// Summarizes the rehearsal `run`. `titles` describes the failures of a run.
     pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> Self {
+        // `has_begun` is false if the story is no cluster test, or scripts its own faults.
         let examination = &run.examination;
         let has_failed =
             examination.has_begun && run.failures.iter().any(|failure| !run.rules.knows(failure));
@@ -66,25 +66,24 @@ impl StoryTally {
     /// Returns whether further seeds would be wasted: the rehearsal has shown that the test cannot work, or it got
     /// stuck and the first seeds have neither passed nor found a safety violation with faults.
     pub(crate) fn cannot_work(&self) -> bool {
-        let RehearsalSummary { obstacle, max_runs, .. } = &self.rehearsal;
-        obstacle.is_some()
-            || max_runs.is_some_and(|max| self.runs >= max)
-                && self.holds == 0
-                && (self.safety_violated == 0 || self.tested.faults.is_empty())
+        let has_tried_enough = self.rehearsal.max_runs.is_some_and(|max| self.runs >= max);
+        let has_found_bug = self.safety_violated > 0 && !self.tested.faults.is_empty();
+        self.rehearsal.obstacle.is_some() || has_tried_enough && self.holds == 0 && !has_found_bug
     }
 
     /// Returns why the rehearsal keeps the story from passing.
     pub(crate) fn rehearsal_obstacle(&self) -> Option<String> {
         let RehearsalSummary { obstacle, failure, prevents_pass, .. } = &self.rehearsal;
-        match obstacle.as_ref().or(failure.as_ref())? {
-            why if self.cannot_work() => Some(format!("the test cannot work, even without faults: {why}")),
-            _ if *prevents_pass => self.rehearsal_failure(),
-            _ => None,
+        let why = obstacle.as_ref().or(failure.as_ref())?;
+        if self.cannot_work() {
+            return Some(format!("the test cannot work, even without faults: {why}"));
         }
+        if *prevents_pass { self.rehearsal_failure() } else { None }
     }
 
+    /// Describes the rehearsal's failure, unless it only got stuck and seeds with faults pass: the clients or checks of
+    /// a correct test may wait for a fault.
     fn rehearsal_failure(&self) -> Option<String> {
-        // The clients or checks of a correct test may wait for a fault.
         let needs_fault = self.rehearsal.max_runs.is_some() && self.holds > 0;
         if needs_fault {
             return None;

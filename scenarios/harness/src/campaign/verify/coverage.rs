@@ -12,8 +12,7 @@ use crate::support::span;
 /// The probability with which a failure at the excluded rate would have been seen.
 const CONFIDENCE: f64 = 0.95;
 
-/// The number of passing plain seeds that rules out a failure rate of 1 %. A plain seed copies no decisions from the
-/// finding.
+/// The number of passing *plain* seeds, which copy nothing from the finding, that rules out a failure rate of 1 %.
 pub(super) const ENOUGH_SEEDS: u64 = 300;
 
 /// How much the passing runs of a verification have tested.
@@ -31,16 +30,19 @@ pub(crate) struct VerifiedExtent {
 }
 
 impl VerifiedExtent {
+    /// Counts a run that has passed.
     pub(super) fn add(&mut self, finding: &SavedRun, run: &RunResult, is_plain: bool) {
         if is_plain {
             self.plain_seeds += 1;
             self.excluded_rate = Some(1.0 - (1.0 - CONFIDENCE).powf(1.0 / self.plain_seeds as f64));
         }
-        // Findings of earlier versions do not list their kinds of faults, so all kinds count for them.
-        let kinds = finding.expected.as_ref().map(|it| &it.longest_faults_ns).filter(|it| !it.is_empty());
-        let similar =
-            run.longest_faults_ns.iter().filter(|(kind, _)| kinds.is_none_or(|it| it.contains_key(*kind)));
-        self.longest_fault_ns = self.longest_fault_ns.max(similar.map(|(_, lasts)| *lasts).max());
+        let original = finding.expected.as_ref().map(|original| &original.longest_faults_ns);
+        for (kind, lasted_ns) in &run.longest_faults_ns {
+            // Findings of earlier versions do not list their kinds of faults, so all kinds count for them.
+            if original.is_none_or(|kinds| kinds.is_empty() || kinds.contains_key(kind)) {
+                self.longest_fault_ns = self.longest_fault_ns.max(Some(*lasted_ns));
+            }
+        }
     }
 }
 

@@ -1,13 +1,12 @@
 //! Checks whether a failure found with the POSIX file system model also occurs with the ext4 model.
 
 use std::fmt;
-use std::ops::ControlFlow;
 use std::time::Duration;
 
 use serde::Serialize;
 use stormglass_sim::fs::FileSystem;
 
-use super::{Reproduction, SimilarRuns, search};
+use super::{Reproduction, SimilarRuns, try_until};
 use crate::campaign::{SavedRun, TimeBudget, Workers};
 use crate::outcome::{Tolerance, Verdict};
 use crate::support::CommandError;
@@ -15,8 +14,7 @@ use crate::support::CommandError;
 /// The timeout for the ext4 check. Runs that have already started still finish.
 const MAX_TIME: Duration = Duration::from_secs(30);
 
-/// The minimum number of runs that must pass on ext4, where the failure may be rarer than the rate
-/// measured with the POSIX model.
+/// The minimum number of runs that must pass on ext4, where the failure may be rarer than with the POSIX model.
 const MIN_TRIES: u64 = 20;
 
 /// The result of trying a finding under the ext4 model.
@@ -34,43 +32,39 @@ pub(crate) enum OnExt4 {
 }
 
 impl OnExt4 {
-    /// Makes runs similar to the finding with the ext4 model. Returns `None` if the finding does
-    /// not rely on the POSIX model.
+    /// Makes runs similar to the finding with the ext4 model, if the finding relies on the POSIX model.
     pub(crate) fn of(
         finding: &SavedRun,
         baseline: &Reproduction,
         workers: Workers,
         time: TimeBudget,
     ) -> Result<Option<OnExt4>, CommandError> {
-        if finding.expected.as_ref().and_then(|it| it.tested.file_system()) != Some(FileSystem::Posix) {
+        if finding.expected.as_ref().and_then(|run| run.tested.file_system()) != Some(FileSystem::Posix) {
             return Ok(None);
         }
         let mut finding = finding.clone();
-        finding.expected.iter_mut().for_each(|it| it.rules.forces_ext4 = true);
+        if let Some(run) = &mut finding.expected {
+            run.rules.forces_ext4 = true;
+        }
         // `baseline` is the failure rate under the POSIX model. If it is unknown, passing runs decide nothing.
         let needed = baseline.needed_tries();
         let goal = needed.unwrap_or(0).max(MIN_TRIES);
         let mut passed = 0;
         let mut fails = false;
         // Allow twice the needed runs, since some neither pass nor have this failure.
-        search(
-            &finding,
-            SimilarRuns::nth,
-            &mut workers.one(),
-            2 * goal,
-            time.map(|it| it.min(MAX_TIME)),
-            &mut |_, outcome| {
-                fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
-                    && outcome.tested.file_system() != Some(FileSystem::Posix);
-                passed += u64::from(outcome.verdict == Verdict::Holds && outcome.tested.nothing.is_empty());
-                if fails || passed >= goal { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            },
-        )?;
-        Ok(Some(match needed {
-            _ if fails => OnExt4::Fails,
-            Some(_) if passed >= goal => OnExt4::NotSeen { passed },
-            _ => OnExt4::Undecided { passed },
-        }))
+        let max_tries = 2 * goal;
+        let time = time.map(|amount| amount.min(MAX_TIME));
+        try_until(&finding, SimilarRuns::nth, &mut workers.one(), max_tries, time, &mut |_, outcome| {
+            fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
+                && outcome.tested.file_system() != Some(FileSystem::Posix);
+            passed += u64::from(outcome.verdict == Verdict::Holds && outcome.tested.nothing.is_empty());
+            fails || passed >= goal
+        })?;
+        if fails {
+            return Ok(Some(OnExt4::Fails));
+        }
+        let is_decided = needed.is_some() && passed >= goal;
+        Ok(Some(if is_decided { OnExt4::NotSeen { passed } } else { OnExt4::Undecided { passed } }))
     }
 }
 

@@ -10,10 +10,8 @@ mod file_system;
 mod saved;
 mod similar_runs;
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::ControlFlow;
 
 use serde::Serialize;
 
@@ -32,8 +30,7 @@ const MAX_MEASURED: u64 = 200;
 /// The number of passing runs at which verification stops if the reproduction rate is unknown.
 const BLIND_TRIES: u64 = 60;
 
-/// Verification makes at most this many runs per required pass. The extra runs replace those that
-/// count neither as a pass nor as a reproduction.
+/// The maximum number of runs per required pass, since some count neither as a pass nor as a reproduction.
 const MAX_WASTE: u64 = 4;
 
 /// The result of checking whether a finding's failure is fixed.
@@ -98,18 +95,14 @@ impl fmt::Display for FixStatus {
             Self::NotSeen { passed, baseline: Reproduction { failed, tries, .. }, coverage } => {
                 write!(f, "not seen in {passed} runs; it failed in {failed} of {tries} before\n  {coverage}")
             }
-            Self::Unchanged { passed } => {
-                write!(
-                    f,
-                    "undecided: {passed} similar runs passed, but the programs have not changed since the failure"
-                )
-            }
-            Self::Undecided { passed, needed: Some(needed) } => {
-                write!(
-                    f,
-                    "undecided: only {passed} similar runs passed, and {needed} are needed to show a fix"
-                )
-            }
+            Self::Unchanged { passed } => write!(
+                f,
+                "undecided: {passed} similar runs passed, but the programs have not changed since the failure"
+            ),
+            Self::Undecided { passed, needed: Some(needed) } => write!(
+                f,
+                "undecided: only {passed} similar runs passed, and {needed} are needed to show a fix"
+            ),
             Self::Undecided { passed, needed: None } => write!(
                 f,
                 "undecided: {passed} similar runs passed, but they may also have passed before the change"
@@ -118,8 +111,7 @@ impl fmt::Display for FixStatus {
     }
 }
 
-/// Measures how often runs similar to `finding` reproduce its failure. `pool` must run the program
-/// that produced the finding.
+/// Measures how often runs similar to `finding` reproduce its failure. `pool` must run the program that had it.
 pub(crate) fn measure(
     finding: &SavedRun,
     pool: &mut Pool,
@@ -129,24 +121,26 @@ pub(crate) fn measure(
     let mut baseline = Reproduction::default();
     // Do not measure hangs, because each reproduction would run until the timeout.
     // Such a run has exhausted its CPU time or memory, or was killed and so has no digest.
-    let hangs = |it: &RunResult| it.is_cut_short() || it.digest.is_none() && it.verdict == Verdict::Liveness;
+    let hangs =
+        |run: &RunResult| run.is_cut_short() || run.digest.is_none() && run.verdict == Verdict::Liveness;
     if !finding.is_of_bug() || finding.expected.as_ref().is_some_and(hangs) {
         return Ok(baseline);
     }
-    search(finding, SimilarRuns::nth, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
+    let own_failures = finding.failures();
+    let is_own =
+        |failure: &Failure| own_failures.iter().any(|own| own.recurs_as(failure, Tolerance::OtherBuild));
+    try_until(finding, SimilarRuns::nth, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
         baseline.tries += 1;
         baseline.failed += u64::from(finding.recurs_in(&outcome, Tolerance::OtherBuild));
-        let is_own =
-            |it: &Failure| finding.failures().iter().any(|own| own.recurs_as(it, Tolerance::OtherBuild));
-        let others = outcome.failures.iter().filter(|it| it.verdict.is_failure() && !is_own(it));
-        baseline.others.extend(others.map(|it| it.identity.id()));
-        if baseline.failed < ENOUGH_FAILURES { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        let others =
+            outcome.failures.iter().filter(|failure| failure.verdict.is_failure() && !is_own(failure));
+        baseline.others.extend(others.map(|failure| failure.identity.id()));
+        baseline.failed >= ENOUGH_FAILURES
     })?;
     Ok(baseline)
 }
 
-/// Tries to reproduce a finding's failure. If set, `wanted` is the number of tries that must pass;
-/// otherwise that number is computed from the baseline.
+/// Tries to reproduce a finding's failure, until `wanted` tries have passed, or as many as the baseline calls for.
 pub(crate) fn verify(
     finding: &SavedRun,
     baseline: &Reproduction,
@@ -157,20 +151,22 @@ pub(crate) fn verify(
 ) -> Result<FixStatus, CommandError> {
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
-    let mut seen = VerificationRuns::default();
+    let mut runs = VerificationRuns::default();
     let max_runs = goal.saturating_mul(MAX_WASTE);
-    search(finding, SimilarRuns::nth, pool, max_runs, time, &mut |request, outcome| {
-        seen.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
-        progress(format!("searching around the finding: {} of {goal} runs have passed", seen.passed));
-        let is_over =
-            seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
-        if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    try_until(finding, SimilarRuns::nth, pool, max_runs, time, &mut |request, outcome| {
+        runs.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+        progress(format!("searching around the finding: {} of {goal} runs have passed", runs.passed));
+        // After another failure, keep looking for the finding's own, but only for `goal` runs in all.
+        runs.same_failure.is_some() || runs.passed >= goal || runs.new_failure.is_some() && runs.count >= goal
     })?;
-    let passed = seen.passed;
-    Ok(seen.failure_or(|coverage| match needed == Some(passed) {
-        true => FixStatus::NotSeen { passed, baseline: baseline.clone(), coverage },
-        false => FixStatus::Undecided { passed, needed },
-    }))
+    let passed = runs.passed;
+    Ok(match runs.take_failure() {
+        Some(status) => status,
+        None if needed == Some(passed) => {
+            FixStatus::NotSeen { passed, baseline: baseline.clone(), coverage: runs.coverage }
+        }
+        None => FixStatus::Undecided { passed, needed },
+    })
 }
 
 impl FixStatus {
@@ -185,13 +181,14 @@ impl FixStatus {
     ) -> Result<Self, CommandError> {
         let Self::NotSeen { passed, baseline, coverage } = self else { return Ok(self) };
         let missing = ENOUGH_SEEDS.saturating_sub(coverage.plain_seeds);
-        let mut seen = VerificationRuns { count: passed, coverage, ..VerificationRuns::default() };
-        search(finding, SimilarRuns::plain, pool, missing, time, &mut |request, outcome| {
-            seen.add(finding, &baseline, true, request, outcome);
-            progress(format!("the runs have passed, and so have {} plain seeds", seen.coverage.plain_seeds));
-            if seen.same.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        let mut runs = VerificationRuns { count: passed, coverage, ..VerificationRuns::default() };
+        let is_plain = true;
+        try_until(finding, SimilarRuns::plain, pool, missing, time, &mut |request, outcome| {
+            runs.add(finding, &baseline, is_plain, request, outcome);
+            progress(format!("the runs have passed, and so have {} plain seeds", runs.coverage.plain_seeds));
+            runs.same_failure.is_some()
         })?;
-        Ok(seen.failure_or(|coverage| Self::NotSeen { passed, baseline, coverage }))
+        Ok(runs.take_failure().unwrap_or(Self::NotSeen { passed, baseline, coverage: runs.coverage }))
     }
 }
 
@@ -201,13 +198,13 @@ struct VerificationRuns {
     count: u64,
     passed: u64,
     coverage: VerifiedExtent,
-    /// The run that has the finding's failure.
-    same: Option<Box<SavedRun>>,
-    /// The first run that has a new failure.
-    other: Option<Box<SavedRun>>,
+    same_failure: Option<Box<SavedRun>>,
+    /// The first run with a failure that is neither known nor in the baseline.
+    new_failure: Option<Box<SavedRun>>,
 }
 
 impl VerificationRuns {
+    /// Counts a run as a reproduction, a new failure, a pass, or none of these.
     fn add(
         &mut self,
         finding: &SavedRun,
@@ -217,73 +214,70 @@ impl VerificationRuns {
         outcome: RunResult,
     ) {
         self.count += 1;
-        let is_old =
-            |it: &Failure| outcome.rules.knows(it) || it.ids().any(|id| baseline.others.contains(&id));
-        let has_new = outcome.failures.iter().any(|it| it.verdict.is_failure() && !is_old(it));
-        let had_faults = finding.expected.as_ref().is_some_and(|it| !it.tested.faults.is_empty());
+        let is_old = |failure: &Failure| {
+            outcome.rules.knows(failure) || failure.ids().any(|id| baseline.others.contains(&id))
+        };
+        let has_new = outcome.failures.iter().any(|failure| failure.verdict.is_failure() && !is_old(failure));
+        let had_faults = finding.expected.as_ref().is_some_and(|run| !run.tested.faults.is_empty());
+        let has_all_evidence = outcome.gaps.is_empty();
         let has_passed = match outcome.verdict {
             // If the original failure involved faults, a run that tested nothing does not count.
-            Verdict::Holds => !had_faults || outcome.gaps.is_empty(),
+            Verdict::Holds => !had_faults || has_all_evidence,
             // Another bug that was there before does not keep a complete run from showing the fix.
             Verdict::Safety => {
-                outcome.digest.is_some() && outcome.gaps.is_empty() && outcome.failures.iter().all(is_old)
+                outcome.digest.is_some() && has_all_evidence && outcome.failures.iter().all(is_old)
             }
             _ => false,
         };
         // Compare a new failure more loosely: a program that failed silently may print an error since the edit.
-        if finding.recurs_in(&outcome, if has_new { Tolerance::EditedProgram } else { Tolerance::OtherBuild })
-        {
-            self.same = Some(Box::new(SavedRun::new(outcome, request.overrides)));
+        let tolerance = if has_new { Tolerance::EditedProgram } else { Tolerance::OtherBuild };
+        if finding.recurs_in(&outcome, tolerance) {
+            self.same_failure = Some(Box::new(SavedRun::new(outcome, request.overrides)));
         } else if has_new {
-            self.other.get_or_insert_with(|| Box::new(SavedRun::new(outcome, request.overrides)));
+            self.new_failure.get_or_insert_with(|| Box::new(SavedRun::new(outcome, request.overrides)));
         } else if has_passed {
             self.passed += 1;
             self.coverage.add(finding, &outcome, is_plain);
         }
     }
 
-    fn failure_or(self, otherwise: impl FnOnce(VerifiedExtent) -> FixStatus) -> FixStatus {
-        match (self.same, self.other) {
-            (Some(finding), _) => FixStatus::StillFails { finding, tries: self.count },
-            (None, Some(finding)) => FixStatus::FailsDifferently { finding, tries: self.count },
-            (None, None) => otherwise(self.coverage),
+    fn take_failure(&mut self) -> Option<FixStatus> {
+        if let Some(finding) = self.same_failure.take() {
+            return Some(FixStatus::StillFails { finding, tries: self.count });
         }
+        Some(FixStatus::FailsDifferently { finding: self.new_failure.take()?, tries: self.count })
     }
 }
 
-/// Makes the runs that `nth` derives from `finding` until `visit` breaks or a limit is reached. `visit`
-/// receives the runs in index order, so the result does not depend on the number of workers.
-fn search(
+/// Makes the runs that `nth` derives from `finding` until a limit is reached, or `visit` returns `true`. It receives
+/// the runs in index order, so the result does not depend on the number of workers.
+fn try_until(
     finding: &SavedRun,
     nth: fn(&SimilarRuns, usize) -> RunRequest,
     pool: &mut Pool,
     max_tries: u64,
     time: TimeBudget,
-    visit: &mut dyn FnMut(RunRequest, RunResult) -> ControlFlow<()>,
+    visit: &mut dyn FnMut(RunRequest, RunResult) -> bool,
 ) -> Result<(), CommandError> {
     if max_tries == 0 || time.amount().is_zero() {
         return Ok(());
     }
-    let meter = BudgetClock::start(pool);
+    let clock = BudgetClock::start(pool);
     let (_, decisions) = pool.record(finding.request())?;
-    let steps = finding.expected.as_ref().map(|it| it.steps.clone()).unwrap_or_default();
+    let steps = finding.expected.as_ref().map(|run| run.steps.clone()).unwrap_or_default();
     let similar = SimilarRuns::new(finding.request(), &decisions, steps);
-    let is_over = Cell::new(false);
-    let mut indices = 0..usize::try_from(max_tries).unwrap_or(usize::MAX);
-    let mut next = || {
-        let index = indices.next().filter(|_| !is_over.get() && meter.is_within(time))?;
-        Some(nth(&similar, index))
-    };
+    let indices = 0..usize::try_from(max_tries).unwrap_or(usize::MAX);
+    let requests = indices.take_while(|_| clock.is_within(time)).map(|index| nth(&similar, index));
     let mut waiting = BTreeMap::new();
     let mut visited = 0;
-    pool.drive(&mut next, &mut |request, outcome| {
+    let mut is_over = false;
+    pool.run_until(requests, &mut |request, outcome| {
         waiting.insert(request.tag, outcome);
-        while !is_over.get()
-            && let Some(outcome) = waiting.remove(&visited)
-        {
-            is_over.set(visit(nth(&similar, visited), outcome).is_break());
+        while !is_over && let Some(outcome) = waiting.remove(&visited) {
+            is_over = visit(nth(&similar, visited), outcome);
             visited += 1;
         }
+        is_over
     })?;
     Ok(())
 }

@@ -5,11 +5,10 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 
 use super::{MAX_MEASURED, measure};
-use crate::campaign::{Attachments, Campaign, Pool, SavedRun, TimeBudget, build, write_atomically};
+use crate::campaign::{Campaign, Pool, SavedRun, TimeBudget, build, write_atomically};
 use crate::support::{CommandError, Stopwatch};
 
-/// Measuring all findings may take a tenth of the campaign's real time, or this long if that is
-/// more.
+/// Measuring all findings may take a tenth of the campaign's real time, but at least this long.
 const MIN_TIME: Duration = Duration::from_secs(1);
 
 impl Campaign {
@@ -22,9 +21,8 @@ impl Campaign {
         }
         let failures = self.state.tallies.iter().flat_map(|tally| tally.failures.values());
         let failures = failures.filter(|failure| !failure.first.profile.is_loaded_from_file());
-        // Time may run out, so measure the best finding of every failure before any second-best
-        // one.
-        let mut ranked = Vec::from_iter(failures.flat_map(|failure| failure.findings.iter().enumerate()));
+        // Each failure lists its easiest finding first. Time may run out, so measure all of these before any second.
+        let mut ranked: Vec<_> = failures.flat_map(|failure| failure.findings.iter().enumerate()).collect();
         ranked.order_by_key(|(rank, _)| *rank);
         let time = MIN_TIME.max(self.timer().read().real / 10);
         let began = Stopwatch::start();
@@ -35,7 +33,7 @@ impl Campaign {
             // Skip findings saved by another build, which a resumed campaign may contain.
             if finding.stormglass == build() {
                 let baseline = measure(&finding, pool, MAX_MEASURED, TimeBudget::Real(left))?;
-                write_atomically(&path, &finding.text(Some(Attachments::of(baseline)))?)?;
+                write_atomically(&path, &finding.text_with_rate(baseline)?)?;
             }
         }
         Ok(())

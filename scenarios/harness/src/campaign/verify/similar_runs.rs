@@ -1,5 +1,4 @@
-//! Generates runs that are similar to a finding: they have its faults at nearby times and for longer, under other seeds
-//! and schedules.
+//! Generates runs similar to a finding: with its faults at nearby times and for longer, but under other seeds.
 
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
@@ -29,17 +28,23 @@ enum KeptDecisions {
 const TURNS: [KeptDecisions; 4] =
     [KeptDecisions::Everything, KeptDecisions::Plan, KeptDecisions::Faults, KeptDecisions::Nothing];
 
+/// Generated seeds lie below this bound, so that they are short.
+const SEED_BOUND: u64 = 1 << 32;
+
 impl KeptDecisions {
+    fn has_shrunk_faults(self) -> bool {
+        matches!(self, Self::Everything | Self::Faults)
+    }
+
     /// Returns whether the decisions of the random stream `name` are copied.
-    fn stream(self, name: &str) -> bool {
+    fn copies(self, name: &str) -> bool {
         use RandomStream::*;
         match RandomStream::from(name) {
-            Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => self != Self::Nothing,
-            Happens(_) | StoryFault(_) | Servers => {
-                matches!(self, Self::Everything | Self::Faults)
+            Kind(_) | Weather(_) | Setting(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => {
+                self != Self::Nothing
             }
+            Happens(_) | StoryFault(_) | Servers => self.has_shrunk_faults(),
             Timing(_) | Clients | Step(_) => self == Self::Everything,
-            Setting(_) => self != Self::Nothing,
             // Node speeds are never copied: like scheduling choices, they come from the new seed.
             Other(StreamName::Named(name)) if name.starts_with("speed/") => false,
             Other(StreamName::Named(name)) => {
@@ -63,10 +68,11 @@ impl SimilarRuns {
     /// Creates the generator from a finding's run and the `decisions` recorded while replaying it.
     pub(crate) fn new(mut request: RunRequest, decisions: &[Decision], mut steps: Vec<AppliedFault>) -> Self {
         steps.retain(|step| !step.is_at_crash_point);
-        for decision in decisions.iter().filter(|decision| KeptDecisions::Everything.stream(&decision.stream))
-        {
+        for decision in decisions {
             // A stream that is calm as a whole needs no overrides of single decisions.
-            if !request.overrides.calms(&decision.stream) {
+            if KeptDecisions::Everything.copies(&decision.stream)
+                && !request.overrides.calms(&decision.stream)
+            {
                 request.overrides.set(decision.stream.clone(), decision.index, decision.value);
             }
         }
@@ -78,10 +84,12 @@ impl SimilarRuns {
     pub(super) fn nth(&self, index: usize) -> RunRequest {
         let keeps = TURNS[index % TURNS.len()];
         let mut request = self.keeping(keeps, index);
-        if matches!(keeps, KeptDecisions::Everything | KeptDecisions::Faults) && !self.steps.is_empty() {
-            // Half of these runs keep the faults' durations, and the others cycle through `STRETCHES`.
+        if keeps.has_shrunk_faults() && !self.steps.is_empty() {
+            // Each round of `TURNS` has two such runs. They take turns to have longer faults.
             let round = index / TURNS.len();
-            let is_stretched = round.is_multiple_of(2) == (keeps == KeptDecisions::Faults);
+            let stretched =
+                if round.is_multiple_of(2) { KeptDecisions::Faults } else { KeptDecisions::Everything };
+            let is_stretched = keeps == stretched;
             let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
             request = request.with_steps(self.steps.clone());
             if is_stretched {
@@ -103,7 +111,7 @@ impl SimilarRuns {
 
     /// Returns a plain seed that differs from those of the similar runs.
     pub(crate) fn plain(&self, index: usize) -> RunRequest {
-        let seed = self.draw("plain seed", index) % (1 << 32);
+        let seed = self.draw("plain seed", index) % SEED_BOUND;
         RunRequest { seed, ..self.keeping(KeptDecisions::Nothing, index) }
     }
 
@@ -116,14 +124,15 @@ impl SimilarRuns {
         seed_of(&format!("{purpose} of try {index} around {}", self.request.seed))
     }
 
+    /// Returns a run with a new seed, and only those of the finding's overrides and options that `keeps` selects.
     fn keeping(&self, keeps: KeptDecisions, index: usize) -> RunRequest {
         let RunRequest { story, bug, schedule, overrides: all, rules, .. } = &self.request;
         let mut overrides = Overrides { redraws: Vec::new(), ..all.clone() };
-        overrides.calm_streams.retain(|stream| keeps.stream(stream));
-        overrides.points.retain(|stream, _| keeps.stream(stream));
+        overrides.calm_streams.retain(|stream| keeps.copies(stream));
+        overrides.points.retain(|stream, _| keeps.copies(stream));
         let format = versions::for_verification(rules.format);
         let mut rules = RunOptions { format, steps: None, stretch: None, ..rules.clone() };
-        if let KeptDecisions::Plan | KeptDecisions::Nothing = keeps {
+        if !keeps.has_shrunk_faults() {
             rules.scripts.clear();
         }
         if keeps == KeptDecisions::Nothing {
@@ -131,8 +140,7 @@ impl SimilarRuns {
             rules.settings.recalled.clear();
             rules.settings.kept.clear();
         }
-        let seed = self.draw("seed", index) % (1 << 32);
-
+        let seed = self.draw("seed", index) % SEED_BOUND;
         let plain = RunRequest::new(story, seed, bug.as_deref()).under(*schedule);
         RunRequest { overrides, rules, tag: index, ..plain }
     }

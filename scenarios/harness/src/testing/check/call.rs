@@ -28,16 +28,14 @@ pub(super) struct CheckCall {
     pub(super) earlier: Vec<Option<String>>,
     /// Its place in the source, and the type of its closure.
     pub(super) place: String,
-    /// The [fingerprint](super::inputs) of the test closure's inputs, or `None` if they cannot be
-    /// compared across processes.
+    /// The [fingerprint](super::inputs) of the closure's inputs, if they can be compared across processes.
     pub(super) inputs: Option<u64>,
     /// The story's rules, its limit on virtual time and the start of its clocks, as text for comparison.
     settings: String,
 }
 
 impl CheckCall {
-    /// Describes the `check` call that is about to run `story`, so that a re-executed test binary
-    /// can recognise the same call.
+    /// Describes the call that is about to run `story`, so that a re-executed test program can recognise it.
     #[track_caller]
     pub(super) fn begin(story: &Story) -> Self {
         let path = story.function_path;

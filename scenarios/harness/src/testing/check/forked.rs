@@ -1,4 +1,5 @@
-//! Runs the seeds of a `check` call, each in its own fork of this program.
+//! Runs the seeds of a `check` call, each in its own fork of this program, so that no run sees the global state of
+//! another. In a fork all tasks share one thread at first. Once a seed needs a thread per task, later ones get that.
 
 use std::io::{Read, Seek};
 
@@ -12,11 +13,12 @@ use crate::support::LIKELY_CAUSE;
 use crate::testing::tally::fails_test;
 
 /// Runs the seeds until one fails. Returns the message of the failure.
-pub(super) fn check(
-    mut progress: CheckProgress,
-    mut on_threads: bool,
-    run: RunSeed<'_>,
-) -> Result<(), String> {
+pub(super) fn check(progress: CheckProgress, run: RunSeed<'_>) -> Result<(), String> {
+    let on_threads = false;
+    check_seeds(progress, on_threads, run)
+}
+
+fn check_seeds(mut progress: CheckProgress, mut on_threads: bool, run: RunSeed<'_>) -> Result<(), String> {
     for seed in progress.seeds.iter() {
         let outcome = in_forks(seed, run, |forks| forks.as_needed(&mut on_threads));
         if fails_test(&outcome) {
@@ -35,15 +37,12 @@ pub(super) fn check_after(
     run: RunSeed<'_>,
 ) -> Result<(), String> {
     let seed = Seed(first.seed);
-    let rest = |attempt| {
-        check(
-            CheckProgress { seeds: progress.seeds.starting_with(seed), ..progress.clone() },
-            mode::needs_threads(attempt),
-            run,
-        )
+    let continue_from = |run_that_needs_fork| {
+        let rest = CheckProgress { seeds: progress.seeds.starting_with(seed), ..progress.clone() };
+        check_seeds(rest, mode::needs_threads(run_that_needs_fork), run)
     };
     if mode::needs_fork(first) {
-        return rest(first);
+        return continue_from(first);
     }
     let silently = |seed, mode| {
         fork::silence();
@@ -52,15 +51,18 @@ pub(super) fn check_after(
     let second = in_forks(seed, &silently, |forks| forks.on_tasks());
     let place = |outcome: &RunResult| outcome.violation().and_then(|violation| violation.place.clone());
     let message = failure_message(first);
-    match mode::needs_fork(&second) {
-        // The first run failed at the very place that needs a fork or threads, so that failure does not count.
-        true if place(first).is_some() && place(first) == place(&second) => return rest(&second),
-        // The fork has failed too, in the same way or in another.
-        false if failure_message(&second) == message => return Err(message),
-        false if fails_test(&second) => return Err(repeat(&second, false, run)),
-        // The failure has not repeated. Try all seeds in forks, at first without a thread per task.
-        _ => check(progress.clone(), false, run)?,
+    if mode::needs_fork(&second) {
+        // If the first run failed at the very place that needs a fork or threads, that failure does not count.
+        if place(first).is_some() && place(first) == place(&second) {
+            return continue_from(&second);
+        }
+    } else if failure_message(&second) == message {
+        return Err(message);
+    } else if fails_test(&second) {
+        let on_threads = false;
+        return Err(repeat(&second, on_threads, run));
     }
+    check(progress.clone(), run)?;
     Err(format!(
         "{message}\n  This does not repeat: in a program of its own the seed holds. Something outlives a run, such as a \
          static variable or what the test shares with its worlds, or code uses addresses, time or random numbers from \
@@ -68,15 +70,16 @@ pub(super) fn check_after(
     ))
 }
 
-/// Continues the check in forks of this process, after a seed turned out to need a fork. The forks
-/// write their output to a file, since output captured inside a fork is lost when the fork exits.
-pub(super) fn check_here(
+/// Like `check_after`, in a process whose output the test runner captures. What is captured inside a fork is lost, so
+/// the forks write to a file, which is printed in the end.
+pub(super) fn check_with_captured_output(
     first: &RunResult,
     progress: &CheckProgress,
     run: RunSeed<'_>,
 ) -> Result<(), String> {
     let Ok(mut file) = tempfile::tempfile() else { return check_after(first, progress, run) };
     let result = check_after(first, progress, &|seed, mode| {
+        // A probe only repeats a run to examine its panic.
         if !matches!(mode, ExecutionMode::Probe { .. }) {
             fork::redirect_output(&file);
         }
@@ -109,7 +112,8 @@ fn repeat(outcome: &RunResult, mut on_threads: bool, run: RunSeed<'_>) -> String
     message
 }
 
-fn in_forks(seed: Seed, run: RunSeed<'_>, f: impl FnOnce(ForkedRuns<'_>) -> RunResult) -> RunResult {
+/// Calls `act` with a launcher that forks this process for each run of `seed`.
+fn in_forks(seed: Seed, run: RunSeed<'_>, act: impl FnOnce(ForkedRuns<'_>) -> RunResult) -> RunResult {
     let lost = |verdict, violation| RunResult::lost("", seed.0, None, verdict, violation);
-    f(ForkedRuns { launch: &|fork| fork.launch(&|mode| run(seed, mode)), lost: &lost })
+    act(ForkedRuns { launch: &|fork| fork.launch(&|mode| run(seed, mode)), lost: &lost })
 }

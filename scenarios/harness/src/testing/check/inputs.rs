@@ -12,7 +12,7 @@ use std::ops::Range;
 use stormglass_checker::Sort;
 use stormglass_sim::guard;
 
-use super::{CALL, REQUEST};
+use super::{CALL_VARIABLE, REQUEST_VARIABLE};
 
 const WORD: usize = size_of::<usize>();
 
@@ -26,12 +26,13 @@ const MAX_SIZE: usize = 1 << 16;
 pub(super) fn fingerprint<F: ?Sized>(closure: &F, path: &str) -> Option<u64> {
     let mut hasher = DefaultHasher::new();
     // Leave out the two environment variables that only the re-executed binary has.
-    let mut environment =
-        Vec::from_iter(std::env::vars_os().filter(|(name, _)| name != CALL && name != REQUEST));
+    let mut environment: Vec<_> =
+        std::env::vars_os().filter(|(name, _)| name != CALL_VARIABLE && name != REQUEST_VARIABLE).collect();
     environment.order();
     environment.hash(&mut hasher);
 
     let start = std::hint::black_box(std::ptr::from_ref(closure)).expose_provenance();
+    // The address ranges of the inputs.
     let mut values = guard::static_variables(&|variable| is_in_scope(variable, path));
     values.push(start..start + size_of_val(closure));
     values.retain(|value| !value.is_empty());
@@ -43,7 +44,10 @@ pub(super) fn fingerprint<F: ?Sized>(closure: &F, path: &str) -> Option<u64> {
     let maps = std::fs::read_to_string("/proc/self/maps").ok()?;
     let mappings: Vec<MemoryMapping<'_>> = maps.lines().map(MemoryMapping::parse).collect::<Option<_>>()?;
     for value in values {
-        let mut bytes = (value.len() <= MAX_SIZE).then(|| vec![0; value.len().next_multiple_of(WORD)])?;
+        if value.len() > MAX_SIZE {
+            return None;
+        }
+        let mut bytes = vec![0; value.len().next_multiple_of(WORD)];
         memory.seek(SeekFrom::Start(value.start as u64)).ok()?;
         memory.read_exact(&mut bytes[..value.len()]).ok()?;
         for word in bytes.as_chunks::<WORD>().0 {
@@ -69,11 +73,12 @@ enum PortableWord {
     Constant(usize),
 }
 
+/// Returns `None` for a pointer to anything but a constant of this executable.
 fn portable(word: usize, mappings: &[MemoryMapping<'_>]) -> Option<PortableWord> {
     let containing = |address: usize| mappings.iter().find(|mapping| mapping.memory.contains(&address));
     let Some(target) = containing(word) else { return Some(PortableWord::Number(word)) };
     // Any string constant serves to find the mapping of this executable.
-    let program = containing(CALL.as_ptr().addr())?;
+    let program = containing(CALL_VARIABLE.as_ptr().addr())?;
     let is_constant = !target.is_writable && target.inode == program.inode;
     is_constant.then(|| PortableWord::Constant(word.wrapping_sub(program.memory.start)))
 }

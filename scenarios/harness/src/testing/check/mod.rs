@@ -1,4 +1,7 @@
 //! Runs a closure with many seeds, in a plain `#[test]`.
+//!
+//! The seeds run in this process until one fails or needs a process of its own. Then `rerun.rs` starts the test program
+//! again if it can, and `forked.rs` runs the remaining seeds, each in a fork.
 
 mod call;
 mod forked;
@@ -12,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::{Seed, World, guard};
 
 use self::call::CheckCall;
-use super::seeds::{Seeds, VARIABLE};
+use super::seeds::{SEED_VARIABLE, Seeds, is_replay};
 use super::tally;
 use crate::campaign::{KnownFailures, StoryTally};
 use crate::outcome::{RunResult, Verdict, Violation};
@@ -20,6 +23,10 @@ use crate::report::{headline, witness};
 use crate::run::{self, ExecutionMode, RunAttempt, fork, mode};
 use crate::story::Story;
 use crate::support::printable;
+
+/// The environment variables that tell a re-executed test program which `check` call to run, and how.
+const CALL_VARIABLE: &str = "STORMGLASS_CHECK_CALL";
+const REQUEST_VARIABLE: &str = "STORMGLASS_CHECK_REQUEST";
 
 /// Virtual time after which a test that has not ended has failed.
 const LIMIT: Duration = Duration::from_secs(3600);
@@ -83,11 +90,8 @@ impl Story {
         let run = |seed, mode| run_once(&story, seed, mode);
         // A re-executed test program does what its parent asks for. Otherwise the seeds run here.
         let result = rerun::follow_request(&call, &run).unwrap_or_else(|| {
-            check_all(
-                &call,
-                CheckProgress { seeds: seeds.or_from_environment(), tally: StoryTally::new(self) },
-                &run,
-            )
+            let progress = CheckProgress { seeds: seeds.or_from_environment(), tally: StoryTally::new(self) };
+            check_all(&call, progress, &run)
         });
         call.end(&result);
         if let Err(message) = result {
@@ -96,12 +100,13 @@ impl Story {
     }
 }
 
+/// Runs a seed on a new thread, which is abandoned if a step does not return.
 fn run_once(story: &Story, seed: Seed, mode: ExecutionMode) -> RunAttempt {
     let story = story.clone();
     let ran = guard::on_watched_thread(seed.0, run::STACK, fork::STEP / 2, move || {
         run::for_check(&story, seed, &mode)
     });
-    // A step did not return: it hangs, or a node has called `exit`, which works only with a thread per task.
+    // Such a step hangs, or a node has called `exit`, which works only with a thread per task.
     ran.unwrap_or_else(|step| {
         let has_exited = step == guard::EXIT;
         let violation = Violation::new("hang", "every step ends", step);
@@ -141,23 +146,15 @@ fn check_all(call: &CheckCall, mut progress: CheckProgress, run: RunSeed<'_>) ->
     }
     progress.finish()?;
     // The user is replaying a seed whose failure may occur only in a fresh process, so try it there too.
-    // `VARIABLE` is `STORMGLASS_SEED`, which names that seed.
-    if std::env::var_os(VARIABLE).is_some() { rerun::confirm_pass(call, start) } else { Ok(()) }
+    if is_replay() { rerun::confirm_pass(call, start) } else { Ok(()) }
 }
 
 fn failure_message(outcome: &RunResult) -> String {
     let name = std::thread::current().name().map_or_else(String::new, |name| format!(" cargo test {name}"));
-    let witness =
-        printable(&outcome.violation().into_iter().flat_map(witness).collect::<Vec<_>>().join("\n  "));
+    let witness = printable(&outcome.violation().map(witness).unwrap_or_default().join("\n  "));
     let seed = outcome.seed;
     format!(
-        "seed {seed}: {}\n  {witness}\n  replay:  {VARIABLE}={seed}{name}    or Seeds::one({seed:#x})",
+        "seed {seed}: {}\n  {witness}\n  replay:  {SEED_VARIABLE}={seed}{name}    or Seeds::one({seed:#x})",
         headline(outcome)
     )
 }
-
-/// The environment variable that tells a re-executed test program which `check` call to run.
-pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
-
-/// The environment variable that passes a `RerunRequest`, as JSON, to the re-executed test binary.
-pub(super) const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";

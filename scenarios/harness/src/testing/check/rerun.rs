@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::guard;
 
 use super::call::CheckCall;
-use super::{CALL, CheckProgress, REQUEST, RunSeed, failure_message, forked};
+use super::{CALL_VARIABLE, CheckProgress, REQUEST_VARIABLE, RunSeed, failure_message, forked};
 use crate::outcome::RunResult;
 use crate::run::{RunAttempt, mode};
 use crate::testing::tally;
@@ -27,27 +27,25 @@ use crate::testing::tally;
 #[derive(Serialize, Deserialize)]
 struct RerunRequest {
     call: CheckCall,
-    /// The parent's seeds and its tally so far. The seeds are passed on because `Seeds::fresh`
-    /// would draw different ones in the child.
+    /// The parent's tally so far, and its seeds, since `Seeds::fresh` would draw others in the child.
     progress: CheckProgress,
     /// The outcome of the first seed that failed or needed a fork in the parent.
     first: Option<RunResult>,
 }
 
-/// Marks around the child's output during the call. The result follows the end mark.
+/// Marks around the child's output during the call. On stderr, any failure message follows the end mark.
 const BEGIN: &str = "\u{2}stormglass\n";
 const END: &str = "\u{3}stormglass\n";
 
 thread_local! {
-    /// Whether the re-executed test binary made different `check` calls than this test did. If so,
-    /// it is not re-executed again.
-    static VARIES: Cell<bool> = const { Cell::new(false) };
+    /// Whether a child has made other `check` calls than this test. If so, no further child is started.
+    static CHILD_DIVERGED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Handles a `check` call in the child. A call before the requested one returns the result that it had in the parent.
 /// The requested call runs, and then the process exits. Returns `None` in the parent and on other threads.
 pub(super) fn follow_request(call: &CheckCall, run: RunSeed<'_>) -> Option<Result<(), String>> {
-    let request: RerunRequest = serde_json::from_str(&std::env::var(REQUEST).ok()?).ok()?;
+    let request: RerunRequest = serde_json::from_str(&std::env::var(REQUEST_VARIABLE).ok()?).ok()?;
     if request.call.thread != call.thread {
         return None;
     }
@@ -61,7 +59,6 @@ pub(super) fn follow_request(call: &CheckCall, run: RunSeed<'_>) -> Option<Resul
     answer(&request, run)
 }
 
-/// The output and the result of a child.
 struct RerunOutput {
     output: String,
     errors: String,
@@ -79,11 +76,14 @@ impl RerunOutput {
     }
 }
 
-/// Re-executes the test binary to run the request. Returns `None` if a child cannot find the same call.
-fn run_again(request: &RerunRequest) -> Result<Option<RerunOutput>, String> {
-    let call = &request.call;
-    // `CALL` is set in a child, which must not start another child.
-    if call.inputs.is_none() || VARIES.get() || !call.is_unambiguous() || std::env::var_os(CALL).is_some() {
+/// Has a child continue `call` after the run `first`. Returns `None` if a child cannot find the same call.
+fn run_in_child(
+    call: &CheckCall,
+    progress: &CheckProgress,
+    first: Option<&RunResult>,
+) -> Result<Option<RerunOutput>, String> {
+    let is_child = std::env::var_os(CALL_VARIABLE).is_some();
+    if is_child || call.inputs.is_none() || CHILD_DIVERGED.get() || !call.is_unambiguous() {
         return Ok(None);
     }
     let mut command =
@@ -92,35 +92,30 @@ fn run_again(request: &RerunRequest) -> Result<Option<RerunOutput>, String> {
         Some(test) => command.args([test, "--exact", "--include-ignored", "--nocapture", "--test-threads=1"]),
         None => command.args(std::env::args_os().skip(1)),
     };
-    let request = serde_json::to_string(request).map_err(|error| error.to_string())?;
-    command.env(CALL, call.number().to_string()).env(REQUEST, request).stdin(Stdio::null());
+    let request = RerunRequest { call: call.clone(), progress: progress.clone(), first: first.cloned() };
+    let request = serde_json::to_string(&request).map_err(|error| error.to_string())?;
+    command.env(CALL_VARIABLE, call.number().to_string()).env(REQUEST_VARIABLE, request).stdin(Stdio::null());
     let output = guard::with_fixed_addresses(|| command.output()).unwrap_or_else(|| command.output());
     let output = output.map_err(|error| format!("cannot start this program once more: {error}"))?;
     let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     if !stderr.contains(BEGIN) {
-        VARIES.set(true);
+        CHILD_DIVERGED.set(true);
         return Ok(None);
     }
     // Another thread of the same name may have called `check` meanwhile.
     if !call.is_unambiguous() {
         return Ok(None);
     }
-    let (errors, result) = between(&stderr);
-    let result = match result {
-        Some("") => Ok(()),
-        Some(message) => Err(message.to_owned()),
-        None => {
-            let status = output.status;
-            return Err(format!(
-                "the program that repeats the test ended early ({status}):\n{stdout}{stderr}"
-            ));
-        }
+    let (errors, Some(message)) = between_marks(&stderr) else {
+        let status = output.status;
+        return Err(format!("the program that repeats the test ended early ({status}):\n{stdout}{stderr}"));
     };
-    Ok(Some(RerunOutput { output: between(&stdout).0.to_owned(), errors: errors.to_owned(), result }))
+    let result = if message.is_empty() { Ok(()) } else { Err(message.to_owned()) };
+    let (output, _) = between_marks(&stdout);
+    Ok(Some(RerunOutput { output: output.to_owned(), errors: errors.to_owned(), result }))
 }
 
-/// Continues a call after a seed has failed or asked for a fork. It uses a child if that can find the call, and
-/// otherwise forks of this process.
+/// Continues a call after a seed has failed or asked for a fork: in a child if possible, or else in forks.
 pub(super) fn continue_after(
     call: &CheckCall,
     progress: &CheckProgress,
@@ -128,15 +123,10 @@ pub(super) fn continue_after(
     run: RunSeed<'_>,
 ) -> Result<(), String> {
     let failure = Err(failure_message(&first.outcome));
-    let again = |first: &RunResult| {
-        run_again(&RerunRequest {
-            call: call.clone(),
-            progress: progress.clone(),
-            first: Some(first.clone()),
-        })
-    };
-    if call.test().is_some() {
-        match again(&first.outcome) {
+    let is_test = call.test().is_some();
+    if is_test {
+        match run_in_child(call, progress, Some(&first.outcome)) {
+            // The same failure again, whose output is already printed.
             Ok(Some(repeated)) if repeated.result == failure => return failure,
             Ok(Some(repeated)) => return repeated.accept(),
             Err(error) if mode::needs_fork(&first.outcome) => return Err(error),
@@ -149,23 +139,28 @@ pub(super) fn continue_after(
     if !mode::needs_fork(&first) {
         return failure;
     }
-    let repeated = if call.test().is_none() { again(&first)? } else { None };
-    repeated.map_or_else(|| forked::check_here(&first, progress, run), RerunOutput::accept)
+    if !is_test && let Some(repeated) = run_in_child(call, progress, Some(&first))? {
+        return repeated.accept();
+    }
+    forked::check_with_captured_output(&first, progress, run)
 }
 
 /// Repeats a passing seed in a fresh process, since the failure to replay may occur only there.
 pub(super) fn confirm_pass(call: &CheckCall, progress: CheckProgress) -> Result<(), String> {
-    match call.test().map(|_| run_again(&RerunRequest { call: call.clone(), progress, first: None })) {
-        Some(Ok(Some(repeated))) if repeated.result.is_err() => repeated.accept(),
-        Some(Err(error)) => Err(format!(
+    if call.test().is_none() {
+        return Ok(());
+    }
+    match run_in_child(call, &progress, None) {
+        Ok(Some(repeated)) if repeated.result.is_err() => repeated.accept(),
+        Ok(_) => Ok(()),
+        Err(error) => Err(format!(
             "The seed holds here, but the failure may need a program of its own, and the seed could not run there: {error}"
         )),
-        _ => Ok(()),
     }
 }
 
 /// Returns what was printed between the marks, and what follows the second one.
-fn between(text: &str) -> (&str, Option<&str>) {
+fn between_marks(text: &str) -> (&str, Option<&str>) {
     let text = text.split_once(BEGIN).map_or("", |(_, text)| text);
     text.rsplit_once(END).map_or((text, None), |(text, result)| (text, Some(result)))
 }
@@ -176,8 +171,7 @@ fn answer(request: &RerunRequest, run: RunSeed<'_>) -> ! {
     eprint!("{BEGIN}");
     let result = match &request.first {
         Some(first) => forked::check_after(first, &request.progress, run),
-        // `false`: the tasks share one thread until a seed needs more.
-        None => forked::check(request.progress.clone(), false, run),
+        None => forked::check(request.progress.clone(), run),
     };
     let message = result.err().unwrap_or_default();
     print!("{END}");

@@ -64,6 +64,7 @@ impl StoryTest {
     /// If the test fails.
     #[track_caller]
     pub fn run(&'static self) {
+        use CommandError::{Internal, NoStory, StdoutClosed, Usage};
         // Make this test the entry point of workers, unless another test already is.
         self.program.adopt();
         // This does not return if the program was started as a worker or for another command.
@@ -71,12 +72,10 @@ impl StoryTest {
         let message = match self.check() {
             Ok(None) => return,
             Ok(Some(message)) => message,
-            Err(
-                CommandError::Usage(text) | CommandError::Internal(text) | CommandError::NoStory { text, .. },
-            ) => {
+            Err(Usage(text) | Internal(text) | NoStory { text, .. }) => {
                 format!("the test could not run: {text}")
             }
-            Err(CommandError::StdoutClosed) => "the test could not run: a pipe was closed".to_owned(),
+            Err(StdoutClosed) => "the test could not run: a pipe was closed".to_owned(),
         };
         panic!("{message}");
     }

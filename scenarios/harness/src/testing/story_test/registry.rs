@@ -1,4 +1,7 @@
 //! The stories of a test program, and the commands for them: `cargo test --test NAME -- stormglass fuzz`.
+//!
+//! The test runner owns `main`. To run a command, the program therefore starts itself again with only one test
+//! selected, and passes the command on the side (`support/test_program.rs`). That test runs it instead of its story.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
 use std::ffi::OsString;
@@ -37,7 +40,6 @@ impl StoryTest {
             // `cargo test -q` adds this for the test runner.
             let command = command.strip_suffix(&["--quiet".into()]).unwrap_or(command);
             let mut again = Command::new(std::env::current_exe().unwrap_or_else(|_| name.into()));
-            // Make the new process select only this test, which then runs the command.
             self.program.pass(&mut again, command);
             let error =
                 CommandError::Internal(format!("cannot start this program again: {}", os::exec(&mut again)));
@@ -74,7 +76,8 @@ pub(super) fn run_command(test: &StoryTest) {
         if let Some(Ok(stdout)) = STDOUT.get() {
             os::redirect_stdout(stdout)?;
         }
-        (test.command)(stories(arguments[0] == "worker")?, &arguments)
+        let is_worker = arguments[0] == "worker";
+        (test.command)(stories(is_worker)?, &arguments)
     };
     std::process::exit(report_error(run()).into());
 }
@@ -91,14 +94,15 @@ fn stories(is_worker: bool) -> Result<Vec<Story>, CommandError> {
     let mut stories = Vec::new();
     for test in tests() {
         let settings = (test.settings)(Settings::default());
-        if !is_worker && !test.should_panic {
+        if !is_worker {
+            if test.should_panic {
+                continue;
+            }
             settings
                 .validate()
                 .map_err(|why| CommandError::Usage(format!("{}: {why}", test.program.test())))?;
         }
-        if is_worker || !test.should_panic {
-            stories.push(test.to_story(&settings));
-        }
+        stories.push(test.to_story(&settings));
     }
     stories.order_by_key(Story::name);
     Ok(stories)

@@ -1,6 +1,5 @@
-//! Runs a `#[stormglass::story]` test: first its saved failures, then its seeds.
+//! Runs a `#[stormglass::story]` test: first its corpus, the findings that earlier failures have left, then its seeds.
 
-use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -16,12 +15,12 @@ use super::{Settings, profile, registry, story_name};
 use crate::campaign::tally::rehearsal::{self, RehearsalSummary};
 use crate::campaign::{
     Attachments, FixStatus, KnownFailures, Pool, RunRequest, SEARCH_TIME, SavedRun, Schedules, StoryTally,
-    cores, tolerate, verify,
+    continue_past_known, cores, verify,
 };
 use crate::outcome::RunResult;
 use crate::story::Story;
 use crate::support::{CommandError, Stopwatch, print_note, printable};
-use crate::testing::seeds::{Seeds, VARIABLE};
+use crate::testing::seeds::{Seeds, is_replay};
 use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
@@ -30,7 +29,6 @@ static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
 /// The environment variable with which a test prints its rehearsal.
 const SHOW_REHEARSAL: &str = "STORMGLASS_REHEARSAL";
 
-/// The result of all runs.
 pub(super) enum TestResult {
     Holds,
     /// No run has failed, but the evidence is not enough for a pass. The text says why.
@@ -43,69 +41,48 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     let began = Stopwatch::start();
     let mut pool = settings.limits.pool(cores());
     let known = KnownFailures::default().with_those_of(story);
-    let of_seed = |seed| Schedules::default().request(story, seed, None);
-    // `VARIABLE` is `STORMGLASS_SEED`, with which the user replays one seed.
-    let is_replay = std::env::var_os(VARIABLE).is_some();
-    let mut corpus = if is_replay { Vec::new() } else { read_corpus(&settings.corpus, story)? };
-    // Let each finding's run continue past the known failures, except for the one that it was saved for.
-    corpus.iter_mut().for_each(|kept| tolerate(&mut kept.finding, &known));
-    let reduced = corpus.iter().map(|kept| kept.finding.request());
+    let mut corpus = if is_replay() { Vec::new() } else { read_corpus(&settings.corpus, story)? };
+    for kept in &mut corpus {
+        continue_past_known(&mut kept.finding, &known);
+    }
+
     // The findings that no longer fail although this same build saved them, each with the likely cause.
     let mut unexplained = BTreeMap::new();
     let mut compare = |request: &RunRequest, outcome: &RunResult| {
         let CorpusFinding { path, finding } = &corpus[request.tag];
         unexplained.extend(finding.why_unexplained(path, outcome).map(|why| (path.clone(), why)));
     };
-    if let Some(mut failure) = first_failure(&mut pool, reduced, &mut compare)? {
+    let replays = corpus.iter().map(|kept| kept.finding.request());
+    if let Some(mut failure) = first_failure(&mut pool, replays, &mut compare)? {
         failure.kept = Some(corpus.swap_remove(failure.request.tag));
         return Ok(TestResult::Fails(failure));
     }
+
     // After a code change, a finding's original seed may still fail although its shrunk run passes.
-    let whole = corpus.iter().map(|kept| of_seed(kept.finding.seed));
-    let requests = whole.chain(seeds(settings).map(of_seed));
+    let seeds = corpus.iter().map(|kept| kept.finding.seed).chain(seeds(settings));
     let mut tally = StoryTally::new(story);
-    if rehearsal::is_possible(story) && !is_replay {
-        let outcome = pool.run_all(vec![rehearsal::request(story)])?.remove(0);
-        tally.rehearsal = RehearsalSummary::of(&outcome, crate::report::titles);
-        if std::env::var_os(SHOW_REHEARSAL).is_some() || tally.needs_rehearsal() {
-            print!("{}", anstream::adapter::strip_str(&crate::report::transcript(&outcome)));
-        }
+    if rehearsal::is_possible(story) && !is_replay() {
+        rehearse(story, &mut pool, &mut tally)?;
     }
-    let requests = requests.take(if tally.cannot_work() { 0 } else { usize::MAX });
     let progress = TestProgress::start(story.name());
-    let mut count = |_: &RunRequest, outcome: &RunResult| {
-        tally.count(outcome);
-        progress.note(format_args!("{} seeds so far", tally.runs));
-    };
-    if let Some(failure) = first_failure(&mut pool, requests, &mut count)? {
-        // Show warnings on failure too: one may report a caught panic that caused the failure.
-        if crate::run::unsupported::reason(&failure.outcome).is_none() {
-            print_summary(&conclude(tally, &known), story, began.elapsed());
+    if !tally.cannot_work() {
+        let requests = seeds.map(|seed| Schedules::default().request(story, seed, None));
+        let mut count = |_: &RunRequest, outcome: &RunResult| {
+            tally.count(outcome);
+            progress.note(format_args!("{} seeds so far", tally.runs));
+        };
+        if let Some(failure) = first_failure(&mut pool, requests, &mut count)? {
+            // Show warnings on failure too: one may report a caught panic that caused the failure.
+            if crate::run::unsupported::reason(&failure.outcome).is_none() {
+                print_summary(&conclude(tally, &known), story, began.elapsed());
+            }
+            return Ok(TestResult::Fails(failure));
         }
-        return Ok(TestResult::Fails(failure));
     }
-    // After a code change, a saved finding gives a different run, which may miss a bug that is still there.
-    // So similar runs are tried too.
-    for CorpusFinding { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
-        // The rate at which similar runs failed before the change decides how many must pass now.
-        let (earlier_rate, fixed_tries) = (Attachments::read(path).reproduction, None);
-        let answer =
-            verify(finding, &earlier_rate, fixed_tries, &mut pool, SEARCH_TIME, &|text| progress.note(text))?;
-        match &answer {
-            FixStatus::NotSeen { .. } => println!("{}: {answer}", path.display()),
-            FixStatus::Undecided { .. } => print_note(format!(
-                "{}: {answer}. This does not fail the test, but the fix is not verified: run more seeds with \
-                 STORMGLASS_SEEDS",
-                path.display()
-            )),
-            _ => print_note(format!("{}: {answer}", path.display())),
-        }
-        if let Some(fresh @ SavedRun { expected: Some(outcome), .. }) = answer.finding() {
-            return Ok(TestResult::Fails(Box::new(FailedRun {
-                request: fresh.request(),
-                outcome: outcome.clone(),
-                kept: None,
-            })));
+
+    for kept in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
+        if let Some(failure) = try_similar_runs(kept, &mut pool, &progress)? {
+            return Ok(TestResult::Fails(Box::new(failure)));
         }
     }
     if let Some((path, why)) = unexplained.pop_first() {
@@ -117,86 +94,118 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     Ok(why_undecided(&result).map_or(TestResult::Holds, TestResult::Undecided))
 }
 
-/// Returns the seeds of a test. With the setting `time`, they end when that time is up, but there is at least one.
+/// Runs the story without faults. Prints that run if the user has asked for it, or if it keeps the test from passing.
+fn rehearse(story: &Story, pool: &mut Pool, tally: &mut StoryTally) -> Result<(), CommandError> {
+    let outcome = pool.run_all(vec![rehearsal::request(story)])?.remove(0);
+    tally.rehearsal = RehearsalSummary::of(&outcome, crate::report::titles);
+    if std::env::var_os(SHOW_REHEARSAL).is_some() || tally.needs_rehearsal() {
+        print!("{}", anstream::adapter::strip_str(&crate::report::transcript(&outcome)));
+    }
+    Ok(())
+}
+
+/// Checks that a finding is fixed. Its replay is not enough, since it gives another run after a code change.
+fn try_similar_runs(
+    kept: &CorpusFinding,
+    pool: &mut Pool,
+    progress: &TestProgress<'_>,
+) -> Result<Option<FailedRun>, CommandError> {
+    // With `None`, the rate at which similar runs failed before the change decides how many must pass now.
+    let earlier_rate = Attachments::read(&kept.path).reproduction;
+    let status = verify(&kept.finding, &earlier_rate, None, pool, SEARCH_TIME, &|text| progress.note(text))?;
+    let line = format!("{}: {status}", kept.path.display());
+    match status {
+        FixStatus::NotSeen { .. } => println!("{line}"),
+        FixStatus::Undecided { .. } => print_note(format!(
+            "{line}. This does not fail the test, but the fix is not verified: run more seeds with STORMGLASS_SEEDS"
+        )),
+        _ => print_note(line),
+    }
+    let Some(failed @ SavedRun { expected: Some(outcome), .. }) = status.finding() else { return Ok(None) };
+    Ok(Some(FailedRun { request: failed.request(), outcome: outcome.clone(), kept: None }))
+}
+
+/// Returns the seeds of a test. With the setting `time`, they end that long after the first.
 fn seeds(settings: &Settings) -> impl Iterator<Item = u64> {
     let count = settings.max_seeds();
     let seeds = settings.from.map_or_else(|| Seeds::fresh(count), |from| Seeds::counted(from, count));
-    let (time, began) = (settings.time, OnceCell::new());
+    let mut since_first: Option<Stopwatch> = None;
     let has_time = move |_: &Seed| {
-        let is_over = began.get().zip(time).is_some_and(|(began, time)| Stopwatch::elapsed(*began) >= time);
-        began.get_or_init(Stopwatch::start);
-        !is_over
+        let Some(clock) = since_first else {
+            since_first = Some(Stopwatch::start());
+            return true;
+        };
+        settings.time.is_none_or(|time| clock.elapsed() < time)
     };
-    seeds.or_from_environment().iter().take_while(has_time).map(|seed| seed.0)
+    seeds.or_from_environment().iter().take_while(has_time).map(|Seed(seed)| seed)
 }
 
 /// Returns the failing request with the lowest index, regardless of the number of workers. Its tag is that index.
 fn first_failure(
     pool: &mut Pool,
     requests: impl Iterator<Item = RunRequest>,
-    count: &mut dyn FnMut(&RunRequest, &RunResult),
+    on_result: &mut dyn FnMut(&RunRequest, &RunResult),
 ) -> Result<Option<Box<FailedRun>>, CommandError> {
-    let first = RefCell::<Option<Box<FailedRun>>>::default();
-    let mut requests = requests.enumerate().map(|(tag, request)| RunRequest { tag, ..request }).fuse();
-    let mut next = || if first.borrow().is_none() { requests.next() } else { None };
+    let mut first: Option<Box<FailedRun>> = None;
     let cpu_seconds = pool.cpu_seconds();
-    pool.drive(&mut next, &mut |request, outcome| {
+    pool.run_until(requests, &mut |request, outcome| {
         profile::suggest_if_slow(cpu_seconds.get());
-        count(request, &outcome);
-        let mut first = first.borrow_mut();
+        on_result(request, &outcome);
         if fails_test(&outcome) && first.as_ref().is_none_or(|first| request.tag < first.request.tag) {
-            *first = Some(Box::new(FailedRun { request: request.clone(), outcome, kept: None }));
+            first = Some(Box::new(FailedRun { request: request.clone(), outcome, kept: None }));
         }
+        first.is_some()
     })?;
-    Ok(first.into_inner())
+    Ok(first)
 }
 
-/// Reads the findings of a story. Their names begin with that of the story.
+/// Reads the findings of a story from a folder that all tests share. Warns of files that are damaged or of no test.
 fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<CorpusFinding>, CommandError> {
     let unreadable = |error| CommandError::Usage(format!("{}: {error}", folder.display()));
     let entries = match std::fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries.map_err(unreadable)?,
     };
-    let own = format!("{}-", story.name().replace('/', "."));
     let mut corpus = Vec::new();
     let mut notes = Vec::new();
     for entry in entries {
         let path = entry.map_err(unreadable)?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let is_own = name.starts_with(&own);
-        match name.ends_with(".json").then(|| SavedRun::load(&path)) {
-            Some(Ok(finding)) if finding.story == story.name() => {
-                corpus.push(CorpusFinding { path, finding })
-            }
-            // The test was renamed, and its files with it.
-            Some(Ok(finding)) if is_own => {
+        if !name.ends_with(".json") {
+            continue;
+        }
+        let has_own_name = is_named_after(&name, story.name());
+        match SavedRun::load(&path) {
+            // If only the name matches, the test was renamed, and its files with it.
+            Ok(finding) if finding.story == story.name() || has_own_name => {
                 let finding = SavedRun { story: story.name().into(), ..finding };
                 corpus.push(CorpusFinding { path, finding });
             }
-            Some(Err(why)) if is_own => return Err(CommandError::Usage(why)),
-            Some(Ok(finding)) if is_orphan(&name, &finding, story) => notes.push(format!(
+            Ok(finding) if is_orphan(&name, &finding, story) => notes.push(format!(
                 "{}: not run: there is no test `{}`; if it was renamed, change `story` in this file",
                 path.display(),
                 finding.story
             )),
-            Some(Err(why)) => notes.push(why),
-            _ => {}
+            Ok(_) => {}
+            Err(why) if has_own_name => return Err(CommandError::Usage(why)),
+            Err(why) => notes.push(why),
         }
     }
     if !notes.is_empty() && !HAS_REPORTED_FILES.swap(true, Relaxed) {
         notes.sort();
         notes.iter().for_each(|note| print_note(printable(note)));
     }
-    corpus.order_by_key(|it| it.path.clone());
+    corpus.order_by_key(|kept| kept.path.clone());
     Ok(corpus)
+}
+
+fn is_named_after(file_name: &str, story: &str) -> bool {
+    file_name.starts_with(&format!("{}-", story.replace('/', ".")))
 }
 
 /// Returns whether a saved finding belongs to the same test program as `story`, but to none of its tests.
 fn is_orphan(file_name: &str, finding: &SavedRun, story: &Story) -> bool {
-    let is_its_test = |name: String| {
-        name == finding.story || file_name.starts_with(&format!("{}-", name.replace('/', ".")))
-    };
+    let is_its_test = |name: String| name == finding.story || is_named_after(file_name, &name);
     finding.story.split('/').next() == story.name().split('/').next()
         && !registry::tests().any(|test| is_its_test(story_name(test.program.path)))
 }

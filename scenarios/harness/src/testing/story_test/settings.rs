@@ -32,7 +32,7 @@ pub struct Settings {
     pub(super) limits: Limits,
     limit: Option<Duration>,
     epoch: Option<Duration>,
-    native: bool,
+    pub(super) native: bool,
     rules: StoryRules,
     catches: Vec<&'static str>,
     tolerates: Vec<&'static str>,
@@ -88,9 +88,9 @@ impl Settings {
 
     /// The ids of the failures that do not fail the test.
     pub fn known(self, ids: impl IntoIterator<Item = &'static str>) -> Settings {
-        let check = |id| match KnownFailures::is_id(id) {
-            true => Ok(id),
-            false => Err(format!("{id:?} is not the id of a failure, which the failing test prints")),
+        let check = |id| {
+            let invalid = || format!("{id:?} is not the id of a failure, which the failing test prints");
+            if KnownFailures::is_id(id) { Ok(id) } else { Err(invalid()) }
         };
         self.set("known", ids.into_iter().map(check).collect(), |settings, ids| settings.known = ids)
     }
@@ -150,6 +150,7 @@ impl Settings {
         Settings { sometimes: Vec::from_iter(events), ..self }
     }
 
+    /// Stores a valid value. An error is kept for `validate`, since the attribute's chain of calls cannot return it.
     fn set<T>(mut self, name: &str, value: Result<T, String>, set: fn(&mut Settings, T)) -> Settings {
         match value {
             Ok(value) => set(&mut self, value),
@@ -178,10 +179,7 @@ impl Settings {
         self.known.iter().any(|known| known.eq_ignore_ascii_case(id))
     }
 
-    pub(super) fn has_threads(&self) -> bool {
-        !self.native
-    }
-
+    /// Returns `story` with these settings.
     pub(super) fn apply(&self, story: Story) -> Story {
         // A `sometimes` event counts as missed only after `min_seeds` runs, so never in the replay of a single seed.
         let story = story
@@ -215,6 +213,9 @@ fn at_least_one(seeds: u64) -> Result<u64, String> {
 /// Parses an environment variable. An empty one counts as not set.
 fn variable<T>(name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<Option<T>, String> {
     let text = std::env::var_os(name).unwrap_or_default();
-    let text = Some(text.to_string_lossy()).filter(|text| !text.trim().is_empty());
-    text.map(|text| parse(text.trim()).map_err(|why| format!("{name}={text:?}: {why}"))).transpose()
+    let text = text.to_string_lossy();
+    if text.trim().is_empty() {
+        return Ok(None);
+    }
+    parse(text.trim()).map(Some).map_err(|why| format!("{name}={text:?}: {why}"))
 }

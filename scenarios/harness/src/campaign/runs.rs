@@ -1,0 +1,236 @@
+//! Makes the runs of a [`Campaign`], in the three stages that `cli/fuzz.rs` calls: the corpus, the rehearsals, and the
+//! seeds. In each stage, `known` lists the failures that the user has accepted, past which a run continues.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::path::PathBuf;
+
+use super::blocks::SeedBlocks;
+use super::tally::rehearsal::{self, RehearsalSummary};
+use super::{
+    AssignedRun, BudgetGate, Campaign, KnownFailures, Pool, RunRequest, SavedRun, StoryTally, cannot_write,
+    write_atomically,
+};
+use crate::outcome::{Failure, RoleCounts, RunOptions, RunResult, Tolerance};
+use crate::run::source_coverage;
+use crate::story::Story;
+use crate::support::CommandError;
+
+/// What a campaign reports while it runs.
+pub(crate) enum CampaignEvent<'a> {
+    /// A run with a new failure that is not known, or a failed run of the corpus, and the arguments that replay it.
+    Failure(&'a RunResult, &'a str),
+    /// Another run was counted.
+    Counted(&'a [StoryTally]),
+}
+
+type ReportEvent<'a> = &'a mut dyn FnMut(CampaignEvent<'_>) -> io::Result<()>;
+
+impl Campaign {
+    /// Replays the findings of the corpus, unless there is none or it has already run. Returns a summary.
+    pub(crate) fn run_corpus(
+        &mut self,
+        pool: &mut Pool,
+        known: &KnownFailures,
+        report: ReportEvent<'_>,
+    ) -> Result<Option<String>, CommandError> {
+        let Some(mut corpus) = self.corpus.take() else { return Ok(None) };
+        let cpu_ms = self.cpu_clock(pool);
+        let has_fixed_bugs = corpus.has_fixed_bugs(&self.folder);
+        let summary = corpus.run(&self.stories.clone(), pool, known, &mut |original, failed| {
+            let fixed = if has_fixed_bugs { original.failures() } else { Vec::new() };
+            self.count_corpus_run(failed, &fixed, known, report)
+        })?;
+        for tally in &mut self.state.tallies {
+            tally.corpus_orphaned = corpus.is_orphaned;
+        }
+        self.state.corpus_skipped = corpus.unverified;
+        self.state.cpu_ms = cpu_ms();
+        self.state.corpus = None;
+        Ok(Some(summary))
+    }
+
+    /// Saves and reports a failed run of the corpus, which is counted apart from the seeds. A failure that repeats one
+    /// of `fixed` is a regression, even if it is listed as known.
+    fn count_corpus_run(
+        &mut self,
+        run: SavedRun,
+        fixed: &[&Failure],
+        known: &KnownFailures,
+        report: ReportEvent<'_>,
+    ) -> Result<(), CommandError> {
+        let path = self.save_finding(&run)?;
+        let tally = self.state.tallies.iter_mut().find(|tally| tally.story == run.story);
+        let (Some(tally), Some(mut outcome)) = (tally, run.expected.clone()) else { return Ok(()) };
+        // Refer to the file, unless story, seed, bug and schedule are enough to replay the run.
+        outcome.file = (!run.original_request().is_plain()).then(|| path.display().to_string());
+        let regressions: Vec<_> =
+            fixed.iter().flat_map(|old| outcome.recurrences(old, Tolerance::OtherBuild)).collect();
+        tally.regressions.extend(regressions.iter().map(|failure| failure.identity.key()));
+        let has_unknown = outcome.failures.iter().any(|failure| known.entry(failure, &run.story).is_none());
+        if !regressions.is_empty() || has_unknown {
+            report(CampaignEvent::Failure(&outcome, &outcome.reference()))?;
+        }
+        tally.corpus_failures.insert(outcome.reference(), outcome);
+        Ok(())
+    }
+
+    /// Runs each cluster test once without faults, unless seeds have already run. `titles` describes a run's failures.
+    pub(crate) fn rehearse(
+        &mut self,
+        pool: &mut Pool,
+        known: &KnownFailures,
+        titles: fn(&RunResult) -> String,
+    ) -> Result<(), CommandError> {
+        if self.done() > 0 {
+            return Ok(());
+        }
+        let stories = self.stories()?;
+        let requests = stories.iter().filter(|story| rehearsal::is_possible(story)).map(|story| RunRequest {
+            rules: RunOptions { settings: self.plan().setting_rules(), ..known.rules(story.name()) },
+            ..rehearsal::request(story)
+        });
+        for outcome in pool.run_all(requests.collect())? {
+            if stories.iter().any(|story| story.needs_role_counts && story.name() == outcome.story) {
+                let counts = RoleCounts::of(&outcome.examination, &outcome.failures);
+                self.role_counts.insert(outcome.story.clone(), counts);
+            }
+            for tally in self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story) {
+                tally.rehearsal = RehearsalSummary::of(&outcome, titles);
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the plan's remaining seeds, until no further run fits into the budget or `stop` is set.
+    ///
+    /// The pool calls `next` when a worker has room, and `done` with each result. They share state through `RefCell`s.
+    pub(crate) fn run(
+        &mut self,
+        pool: &mut Pool,
+        known: &KnownFailures,
+        stop: &Cell<bool>,
+        report: ReportEvent<'_>,
+    ) -> Result<(), CommandError> {
+        let stories = self.stories()?;
+        // Group the seeds by boot snapshot, following the story that shares snapshots over the widest range of seeds.
+        let widest = stories.iter().filter_map(|story| story.starts).max_by_key(|starts| starts.block());
+        let has_deadline = self.plan().time_ms.is_some() || self.plan().cpu_budget_ms.is_some();
+        let mut blocks = SeedBlocks::new(self.remaining_requests(&stories, known), widest, has_deadline);
+        let cpu_ms = self.cpu_clock(pool);
+        let timer = self.timer();
+        let budget = RefCell::new(BudgetGate::new(self.plan(), self.state.costs(&stories), timer.read()));
+        let campaign = RefCell::new(self);
+        let error = RefCell::new(None);
+        let has_error = || error.borrow().is_some();
+        let mut next = |worker| {
+            if stop.get() || campaign.borrow().state.tallies.iter().all(StoryTally::cannot_work) {
+                return None;
+            }
+            blocks.next_if(worker, |request| {
+                let run = AssignedRun { tag: request.tag, story: request.tag % stories.len(), worker };
+                budget.borrow_mut().admit(run, timer.read())
+            })
+        };
+        let mut done = |request: &RunRequest, outcome: RunResult| {
+            // After an error nothing is counted: when the campaign is resumed, it repeats these runs.
+            if has_error() {
+                return;
+            }
+            let mut campaign = campaign.borrow_mut();
+            budget.borrow_mut().finish(request.tag, timer.read());
+            campaign.keep_if_first(request, &outcome);
+            campaign.state.charge(request.tag as u64, cpu_ms());
+            *error.borrow_mut() = campaign.count_run(request, outcome, report).err();
+        };
+        let pool_result = pool.drive_by_worker(&mut next, &mut done, &has_error);
+        if let Some(error) = error.into_inner() {
+            // The tallies may have a run that is not marked as done, so the last saved state stays.
+            return Err(error);
+        }
+        if pool_result.is_err() {
+            campaign.into_inner().save_state()?;
+        }
+        Ok(pool_result?)
+    }
+
+    /// Returns the requests for the runs that are not done. The tag of each is the run's index in the plan.
+    fn remaining_requests<'a>(
+        &self,
+        stories: &'a [Story],
+        known: &KnownFailures,
+    ) -> impl Iterator<Item = RunRequest> + use<'a> {
+        let plan = self.plan().clone();
+        let coverage = plan.records_coverage.then(|| source_coverage::folder::of_state(&self.state_file));
+        let options_of = |story: &String| RunOptions {
+            strategy: plan.strategy,
+            settings: plan.setting_rules(),
+            ..known.rules(story)
+        };
+        let options: Vec<_> = plan.stories.iter().map(options_of).collect();
+        let role_counts = self.role_counts.clone();
+        self.state.remaining_runs().map_while(move |index| {
+            let (story, seed) = plan.run(index)?;
+            let request = plan.schedule.request(&stories[story], seed, plan.bug.as_deref());
+            Some(RunRequest {
+                tag: usize::try_from(index).ok()?,
+                may_branch: stories[story].starts.is_some(),
+                rules: options[story].clone(),
+                role_counts: role_counts.get(&request.story).cloned(),
+                coverage: coverage.clone(),
+                ..request
+            })
+        })
+    }
+
+    /// Counts a run and saves the state. Reports a new failure, and saves a finding if the tally asks for one.
+    fn count_run(
+        &mut self,
+        request: &RunRequest,
+        mut outcome: RunResult,
+        report: ReportEvent<'_>,
+    ) -> Result<(), CommandError> {
+        let known = outcome.failures.iter().filter(|failure| outcome.rules.knows(failure)).count();
+        let has_unknown = known < outcome.failures.len();
+        // A replay by seed alone may stop at the known failure and miss the others, so refer to the finding.
+        if known > 0 && outcome.failures.len() > 1 {
+            let name = RunRequest::of(&outcome).name() + ".json";
+            outcome.file = Some(self.folder.join(name).display().to_string());
+        }
+        let Some(tally) = self.state.tallies.iter_mut().find(|tally| tally.story == outcome.story) else {
+            let text = format!("a worker ran `{}`, which was not asked for", outcome.story);
+            return Err(CommandError::Internal(text));
+        };
+        let update = tally.count(&outcome);
+        let mut saved = Ok(());
+        if update.needs_file {
+            saved = self.save_finding(&SavedRun::new(outcome.clone(), request.overrides.clone())).map(drop);
+        }
+        // Report the failure even if it could not be saved.
+        if update.is_new && has_unknown {
+            report(CampaignEvent::Failure(&outcome, &outcome.reference()))?;
+        }
+        saved?;
+        self.state.mark_done(request.tag as u64);
+        if self.state.is_save_due() {
+            self.save_state()?;
+        }
+        Ok(report(CampaignEvent::Counted(&self.state.tallies))?)
+    }
+
+    fn save_finding(&self, finding: &SavedRun) -> Result<PathBuf, CommandError> {
+        let path = self.folder.join(finding.file_name());
+        let failed = |error| cannot_write(&self.folder, &error);
+        let text = finding.text_with_inputs(&self.stories, &path).map_err(failed)?;
+        write_atomically(&path, &text).map_err(failed)?;
+        Ok(path)
+    }
+
+    /// Returns a function that reads the CPU milliseconds of the campaign's runs, including those before a resumption.
+    fn cpu_clock(&self, pool: &Pool) -> impl Fn() -> u64 + use<> {
+        let earlier_ms = self.state.cpu_ms;
+        let seconds = pool.cpu_seconds();
+        let at_start = seconds.get();
+        move || earlier_ms + ((seconds.get() - at_start) * 1e3) as u64
+    }
+}
