@@ -46,6 +46,10 @@ pub(crate) struct KeyAccess<'a> {
     pub(crate) value: &'a Value,
 }
 
+/// Returns the steps of a transaction, or else the only access of an operation.
+///
+/// The key of a step is JSON, so a text keeps its quotes, which the messages about transactions show. No history mixes
+/// such keys with the `canonical` ones of other operations.
 pub(crate) fn accesses(operation: &Operation) -> Vec<KeyAccess<'_>> {
     fn step(step: &Value) -> Option<KeyAccess<'_>> {
         let [verb, key, rest @ ..] = step.items()? else { return None };
@@ -60,7 +64,10 @@ pub(crate) fn accesses(operation: &Operation) -> Vec<KeyAccess<'_>> {
         return steps.unwrap_or_default().iter().filter_map(step).collect();
     }
     let verb = Verb::of(&operation.f);
-    let value = operation.answer().filter(|_| verb == Verb::Read).unwrap_or(&operation.value);
+    let value = match operation.answer() {
+        Some(answer) if verb == Verb::Read => answer,
+        _ => &operation.value,
+    };
     vec![KeyAccess { key: operation.key.as_ref().map(canonical), verb, value }]
 }
 
@@ -72,21 +79,17 @@ pub(crate) fn canonical(value: &Value) -> String {
     }
 }
 
-/// Returns whether the reply says that the operation was rejected and changed nothing, for example
-/// a transfer from an empty account.
+/// Returns whether the reply says that the operation changed nothing, as for a transfer from an empty account.
 pub(crate) fn is_refusal(operation: &Operation) -> bool {
-    operation.answer().is_some_and(|answer| {
-        let result = answer.get("result").and_then(Value::name);
-        let is_conditional = matches!(Verb::of(&operation.f), Verb::CompareAndSet | Verb::Transfer);
-        // `version` and `no-key` are the results with which a versioned store rejects a put.
-        answer.get("ok") == Some(&Value::Bool(false))
-            || is_conditional && *answer == Value::Bool(false)
-            || matches!(result, Some("version" | "no-key"))
-    })
+    let Some(answer) = operation.answer() else { return false };
+    let is_conditional = matches!(Verb::of(&operation.f), Verb::CompareAndSet | Verb::Transfer);
+    let is_wrong_version = matches!(answer.get("result").and_then(Value::name), Some("version" | "no-key"));
+    answer.get("ok") == Some(&Value::Bool(false))
+        || is_conditional && *answer == Value::Bool(false)
+        || is_wrong_version
 }
 
-/// Returns whether the operation's reply reveals something about the stored data, as a read does. A
-/// plain acknowledgement of a write does not.
+/// Returns whether the reply reveals something about the stored data, unlike a plain acknowledgement.
 pub fn observes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| access.observes(operation))
 }
@@ -98,12 +101,15 @@ pub fn changes(operation: &Operation) -> bool {
 
 impl KeyAccess<'_> {
     fn observes(&self, operation: &Operation) -> bool {
-        let is_informative =
+        if matches!(self.verb, Verb::Read | Verb::Lookup | Verb::CompareAndSet | Verb::Other) {
+            return true;
+        }
+        // The reply to a write may have data too, such as the old value. That of a transaction belongs to its reads,
+        // and the offset of a new message says nothing about the earlier ones.
+        let has_data =
             |answer: &Value| !matches!(answer, Value::Nil | Value::Bool(true)) && *answer != operation.value;
-        // The offset of a new message says nothing about the earlier ones.
         let is_send = operation.f == "send" && self.key.is_some();
-        matches!(self.verb, Verb::Read | Verb::Lookup | Verb::CompareAndSet | Verb::Other)
-            || operation.f != "txn" && !is_send && operation.answer().is_some_and(is_informative)
+        operation.f != "txn" && !is_send && operation.answer().is_some_and(has_data)
     }
 }
 
@@ -117,24 +123,25 @@ pub struct ReadCoverage {
 
 impl ReadCoverage {
     pub fn of(history: &[Operation]) -> Self {
-        let mut answered = Vec::from_iter(history.iter().filter(|op| op.answer().is_some()));
+        let mut answered: Vec<_> = history.iter().filter(|op| op.answer().is_some()).collect();
         answered.order_by_key(|op| op.returned_at());
         let mut acknowledged = 0;
         let mut unread: BTreeMap<Option<String>, u64> = BTreeMap::new();
         for operation in answered {
             let accesses = accesses(operation);
-            // An operation without a key may touch any key. So every read covers the keyless
-            // writes, and a keyless read covers all writes.
+            // A keyless operation may touch any key, so any read covers such a write, and such a read covers all.
             for read in accesses.iter().filter(|access| access.observes(operation)) {
                 unread.remove(&None);
-                match &read.key {
-                    Some(_) => _ = unread.remove(&read.key),
-                    None => unread.clear(),
+                unread.remove(&read.key);
+                if read.key.is_none() {
+                    unread.clear();
                 }
             }
-            let is_write =
-                |access: &KeyAccess<'_>| !matches!(access.verb, Verb::Read | Verb::Lookup | Verb::Other);
-            for write in accesses.into_iter().filter(is_write).filter(|_| !is_refusal(operation)) {
+            if is_refusal(operation) {
+                continue;
+            }
+            let is_write = |verb| !matches!(verb, Verb::Read | Verb::Lookup | Verb::Other);
+            for write in accesses.into_iter().filter(|access| is_write(access.verb)) {
                 acknowledged += 1;
                 *unread.entry(write.key).or_default() += 1;
             }

@@ -27,8 +27,7 @@ pub enum ModelName {
 }
 
 impl ModelName {
-    /// Returns whether the keys hold lists or registers, or `None` if the model has no
-    /// transactions.
+    /// Returns what the keys hold, or `None` if the model has no transactions.
     pub fn keys(self) -> Option<Keys> {
         match self {
             ModelName::ListAppend => Some(Keys::Lists),
@@ -47,7 +46,7 @@ impl ModelName {
     }
 }
 
-/// A built-in checker.
+/// A built-in checker: a sequential model, or the check of one of Jepsen's and Maelstrom's workloads.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum BuiltIn {
     Model(ModelName),

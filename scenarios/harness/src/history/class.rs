@@ -18,17 +18,19 @@ pub enum AnomalyClass {
 }
 
 impl AnomalyClass {
-    /// Returns a failure identity for each class, skipping classes that are a usual side effect of
-    /// a more serious one. `classes` must be sorted with the most serious first.
-    pub(super) fn identities(classes: &[AnomalyClass]) -> Vec<SignaturePair> {
-        let is_separate = |at: &usize| !classes[..*at].iter().any(|cause| cause.explains(classes[*at]));
-        let separate = (0..classes.len()).filter(is_separate).filter_map(|at| classes[at].identity());
-        separate.map(|identity| SignaturePair { identity, former: None }).collect()
+    /// Returns the signatures of the classes that are no side effects. `classes` has the most serious first.
+    pub(super) fn signatures(classes: &[AnomalyClass]) -> Vec<SignaturePair> {
+        let mut signatures = Vec::new();
+        for (index, class) in classes.iter().enumerate() {
+            if !classes[..index].iter().any(|cause| cause.explains(*class)) {
+                signatures.extend(class.signature().map(|identity| SignaturePair { identity, former: None }));
+            }
+        }
+        signatures
     }
 
-    /// Returns the identity of the failure. Returns `None` for a violated consistency level,
-    /// because the check's claim already names the level.
-    fn identity(self) -> Option<FailureSignature> {
+    /// Returns `None` for a violated consistency level, because the check's claim already names the level.
+    fn signature(self) -> Option<FailureSignature> {
         let class = match self {
             AnomalyClass::Level(_) => return None,
             AnomalyClass::Isolation(phenomenon) => phenomenon.name(),
@@ -48,22 +50,19 @@ impl AnomalyClass {
     }
 }
 
-/// Returns whether a bug that produces the anomaly `cause` is also expected to produce the less
-/// serious anomaly `effect`.
+/// Returns whether a bug that produces the anomaly `cause` usually produces the less serious `effect` too.
 fn explains_phenomenon(cause: Phenomenon, effect: Phenomenon) -> bool {
     use Phenomenon::*;
     match cause {
         // A read of a value that no client wrote also disagrees with other reads of the key.
         GarbageRead => matches!(effect, IncompatibleOrder | Internal | NonRepeatableRead),
-        // A write that is applied twice appears twice in the key's version order, which can look
-        // like a dependency cycle.
+        // A write that is applied twice appears twice in the version order, which can look like a dependency cycle.
         DuplicateElements => matches!(effect, IncompatibleOrder | Internal | G1b | G0 | G1c),
         // Dependencies are inferred from the order of versions. If reads disagree on that order,
         // only the anomalies that involve aborted writes are independent evidence.
         IncompatibleOrder | Internal => !matches!(effect, DirtyUpdate | G1a),
         DirtyUpdate | G1a => matches!(effect, G1a | G1b | G1c | NonRepeatableRead),
-        // A system that violates one isolation level is expected to show the anomalies that only
-        // stronger levels forbid, too.
+        // A violation of one isolation level usually comes with the anomalies that only stronger levels forbid.
         G1b | G0 | G1c | NonRepeatableRead | LostUpdate | GSingle | LongFork | GNonadjacent | WriteSkew
         | G2Item => true,
     }

@@ -18,8 +18,9 @@ pub struct Decision {
     pub allowed: Vec<FoundAnomaly>,
     /// What might explain a violation.
     pub remarks: Vec<String>,
+    /// The evidence of a violation.
     pub contradiction: Contradiction,
-    /// The operations as reads and writes of values, if the history is not linearizable.
+    /// All operations, reduced to reads and writes of values. It is empty unless linearizability is violated.
     pub entries: Vec<IndexedOp>,
 }
 
@@ -40,8 +41,7 @@ impl From<CheckVerdict> for Decision {
 }
 
 impl Decision {
-    /// Returns one failure for each symptom or independent anomaly. Reads from the time `final_from` on show the final
-    /// state.
+    /// Returns a failure for each symptom or independent anomaly. Reads from the time `final_from` on are final.
     pub(crate) fn failures(&self, rules: &CheckRules, final_from: Option<u64>) -> Vec<Failure> {
         let Decision { conclusion, classes, remarks, entries, .. } = self;
         let with_remarks =
@@ -54,7 +54,7 @@ impl Decision {
                 symptoms::split(rules.violated(&with_remarks(why)), entries, final_from)
             }
             CheckVerdict::Violated(why) => {
-                rules.violated(&with_remarks(why)).split(AnomalyClass::identities(classes))
+                rules.violated(&with_remarks(why)).split(AnomalyClass::signatures(classes))
             }
         }
     }
@@ -85,11 +85,12 @@ impl Contradiction {
         Contradiction { operations, order, culprit: Some(culprit), headline: String::new() }
     }
 
-    pub(crate) fn described_by(self, witness: &str) -> Contradiction {
+    pub(crate) fn with_headline_of(self, witness: &str) -> Contradiction {
         Contradiction { headline: witness.lines().next().unwrap_or_default().to_owned(), ..self }
     }
 }
 
+/// Checks that a history is linearizable. The witness of a violation begins with the writes that were lost, if any.
 pub(crate) fn linearizability<M: Model>(
     model: &M,
     history: &[checker::Operation<M::Input, M::Output>],
@@ -97,6 +98,7 @@ pub(crate) fn linearizability<M: Model>(
     budget: Budget,
 ) -> Decision {
     let verdict = checker::check(model, history, budget);
+    // The checker may have captured the history for `--history`, whose file should name the clients.
     checker::export::name_clients(clients);
     match verdict {
         checker::Verdict::Linearizable { .. } => Decision::default(),

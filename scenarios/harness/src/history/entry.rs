@@ -1,5 +1,4 @@
-//! Reduces the operations of any model to reads and writes of values, so that lost and stale data is found in the same
-//! way for all.
+//! Reduces the operations of any model to reads and writes of values, so that one analysis finds lost data in all.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::Text;
@@ -15,7 +14,7 @@ pub struct IndexedOp {
     pub(super) description: String,
 }
 
-/// When an operation ran, and how it ended.
+/// When an operation ran, in nanoseconds, and how it ended.
 #[derive(Clone, Copy)]
 pub(crate) struct OpSpan {
     pub(crate) client: u64,
@@ -60,10 +59,10 @@ pub(crate) enum ReadValue {
 
 impl ReadValue {
     pub(super) fn of(value: &Value) -> Self {
-        value.items().map_or_else(
-            || Self::Value(text_of(value)),
-            |items| Self::Set(items.iter().map(text_of).collect()),
-        )
+        match value.items() {
+            Some(items) => Self::Set(items.iter().map(text_of).collect()),
+            None => Self::Value(text_of(value)),
+        }
     }
 
     pub(crate) fn values(&self) -> &[Text] {
@@ -79,32 +78,22 @@ impl OpSpan {
     pub(super) fn of(operation: &workloads::Operation) -> Self {
         let has_failed = operation.has_failed() || is_refusal(operation);
         let end = operation.returned_at();
-        Self {
-            client: operation.client,
-            call: operation.call,
-            end,
-            is_acknowledged: end.is_some() && !has_failed,
-            has_failed,
-        }
+        let is_acknowledged = end.is_some() && !has_failed;
+        Self { client: operation.client, call: operation.call, end, is_acknowledged, has_failed }
     }
 }
 
 impl IndexedOp {
-    /// Converts the history of a model, by the roles of its operations.
+    /// Converts the history of a model. The model's `Role` of an operation says what it reads and writes.
     pub fn all_of<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Vec<Self> {
         let entry = |operation: &Operation<M::Input, M::Output>| {
             let Operation { client, call, ref input, .. } = *operation;
             let role = model.role(input, operation.output());
             let end = operation.returned_at();
             let is_uncertain = matches!(role, Role::VersionedPut { answer, .. } if answer != Answer::Ok);
+            let is_acknowledged = end.is_some() && !is_uncertain;
             Self {
-                span: OpSpan {
-                    client,
-                    call,
-                    end,
-                    is_acknowledged: end.is_some() && !is_uncertain,
-                    has_failed: false,
-                },
+                span: OpSpan { client, call, end, is_acknowledged, has_failed: false },
                 effects: effects_of(model.key(input), role, end.is_some()),
                 description: model.describe(input, operation.output()).to_string(),
             }
@@ -116,7 +105,7 @@ impl IndexedOp {
     pub(crate) fn of(operation: &workloads::Operation) -> Self {
         let effects = accesses(operation).into_iter().filter_map(|KeyAccess { key, verb, value }| {
             let effect = match verb {
-                Verb::Read => operation.answer().map(|_| ValueEffect::Read(ReadValue::of(value)))?,
+                Verb::Read if operation.answer().is_some() => ValueEffect::Read(ReadValue::of(value)),
                 Verb::Write => ValueEffect::Put(text_of(value)),
                 // The value is either the new one, or a pair of the old and the new one.
                 Verb::CompareAndSet => {
@@ -127,7 +116,7 @@ impl IndexedOp {
                 Verb::Remove if *value == Value::Nil => ValueEffect::Put(Text::default()),
                 Verb::Remove => ValueEffect::Remove(Some(text_of(value))),
                 Verb::Transfer | Verb::Other => ValueEffect::Opaque,
-                Verb::Lookup => return None,
+                Verb::Read | Verb::Lookup => return None,
             };
             Some(KeyEffect { key: key.map(Text::from), effect })
         });
@@ -152,7 +141,7 @@ fn effects_of(key: Option<&str>, role: Role<'_>, is_answered: bool) -> Vec<KeyEf
         Role::Elements(list) => Some(ReadValue::List(list.to_vec())),
         Role::Members(set) => Some(ReadValue::Set(set.iter().cloned().collect())),
         Role::Dequeue(Some(taken)) | Role::Pop(Some(taken)) => {
-            Some(taken.map_or(ReadValue::Set(Vec::new()), |it| ReadValue::Taken(it.into())))
+            Some(taken.map_or(ReadValue::Set(Vec::new()), |element| ReadValue::Taken(element.into())))
         }
         Role::Count(count) => Some(ReadValue::Count(count)),
         _ => None,

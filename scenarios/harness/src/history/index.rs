@@ -1,7 +1,10 @@
 //! Finds, for each key, which writes a read contains and which it misses.
 //!
 //! A write is a *put*, which replaces the value, or an *addition* of an element, a suffix or an amount. A value that
-//! was read consists of a *base*, which was put or is the empty initial value, and the additions since.
+//! was read consists of a *base*, which was put or is the empty initial value, and the additions since. A write is
+//! *visible* once it is known to have taken effect, because it was acknowledged or a read has returned it.
+//!
+//! Fields named `operation` are indices into the history, and times are in nanoseconds.
 
 use std::collections::BTreeMap;
 
@@ -16,6 +19,7 @@ pub(crate) const NEVER: u64 = u64::MAX;
 
 #[derive(Default)]
 pub(crate) struct HistoryIndex {
+    /// The operations without a key are under `None`.
     pub(crate) keys: BTreeMap<Option<Text>, KeyHistory>,
 }
 
@@ -31,7 +35,7 @@ pub(crate) struct KeyHistory {
     pub(crate) has_puts: bool,
     /// Whether an operation may have removed an unknown element, as an unanswered dequeue does.
     has_unknown_removal: bool,
-    sources: FxHashMap<Text, ValueWrites>,
+    by_value: FxHashMap<Text, ValueWrites>,
     /// The distinct lengths of the values that were put, and of those that were added.
     put_lengths: Vec<usize>,
     added_lengths: Vec<usize>,
@@ -52,9 +56,8 @@ pub(crate) struct IndexedWrite {
     pub(crate) span: OpSpan,
     pub(crate) value: Text,
     pub(crate) is_put: bool,
-    /// The time at which the write became known to have taken effect, by its acknowledgement or by a read.
     pub(crate) visible_at: u64,
-    /// The value that its transaction had read from the key.
+    /// The value that its transaction had read from the key before.
     pub(super) observed: Option<Text>,
 }
 
@@ -62,8 +65,8 @@ pub(crate) struct IndexedRead {
     pub(crate) operation: usize,
     pub(crate) span: OpSpan,
     pub(crate) seen: ReadValue,
-    /// Whether writes explain all that it has returned.
-    pub(crate) is_written: bool,
+    /// Whether all that it has returned was written by some client.
+    pub(crate) is_explained: bool,
     /// The possible bases of the value. There are several if it can be split into writes in several ways.
     bases: Vec<Text>,
     /// How often it has each element or suffix, at most.
@@ -71,16 +74,17 @@ pub(crate) struct IndexedRead {
     /// Whether the value can be split into writes in more than one way.
     is_ambiguous: bool,
     /// The time by which the put of its base had taken effect, or `None` if the base is the initial value.
-    based_at: Option<u64>,
+    base_visible_at: Option<u64>,
 }
 
 impl HistoryIndex {
+    /// Indexes the writes, finds them in the result of each read, and then lets the reads make them visible.
     pub(crate) fn new(history: &[IndexedOp]) -> Self {
         let mut index = Self::of_writes(history);
         for (operation, entry) in history.iter().enumerate() {
             for KeyEffect { key, effect } in &entry.effects {
                 if let (ValueEffect::Read(seen), Some(key)) = (effect, index.keys.get_mut(key)) {
-                    key.reads.push(key.read(operation, entry.span, seen.clone()));
+                    key.reads.push(key.analyze_read(operation, entry.span, seen.clone()));
                 }
             }
         }
@@ -100,13 +104,13 @@ impl HistoryIndex {
                         span: *span,
                         value: value.clone(),
                         is_put: matches!(effect, ValueEffect::Put(_)),
-                        visible_at: span.end.filter(|_| span.is_acknowledged).unwrap_or(NEVER),
+                        visible_at: if span.is_acknowledged { span.end.unwrap_or(NEVER) } else { NEVER },
                         observed: latest_read(&effects[..nth], name),
                     }),
                     ValueEffect::Read(_) => {}
                     _ if span.has_failed => {}
                     ValueEffect::Remove(Some(element)) => {
-                        key.sources.entry(element.clone()).or_default().is_removed = true
+                        key.by_value.entry(element.clone()).or_default().is_removed = true
                     }
                     ValueEffect::Remove(None) => key.has_unknown_removal = true,
                     ValueEffect::Opaque => key.opaque.push(operation),
@@ -119,8 +123,8 @@ impl HistoryIndex {
 }
 
 fn latest_read(effects: &[KeyEffect], key: &Option<Text>) -> Option<Text> {
-    effects.iter().rev().find_map(|it| match &it.effect {
-        ValueEffect::Read(ReadValue::Value(value)) if it.key == *key => Some(value.clone()),
+    effects.iter().rev().find_map(|earlier| match &earlier.effect {
+        ValueEffect::Read(ReadValue::Value(value)) if earlier.key == *key => Some(value.clone()),
         _ => None,
     })
 }
@@ -134,9 +138,9 @@ impl IndexedRead {
     pub(crate) fn occurrences(&self, value: &str, is_put: bool) -> usize {
         match &self.seen {
             // The text could not be split into writes, so search it.
-            ReadValue::Value(text) if !self.is_written && !is_put => text.matches(value).count(),
+            ReadValue::Value(text) if !self.is_explained && !is_put => text.matches(value).count(),
             ReadValue::Value(text) if is_put => {
-                usize::from(text == value || self.bases.iter().any(|it| it == value))
+                usize::from(text == value || self.bases.iter().any(|base| base == value))
             }
             _ => self.added.get(value).copied().unwrap_or(0),
         }
@@ -148,30 +152,29 @@ impl IndexedRead {
 }
 
 impl KeyHistory {
+    /// Sorts the writes, and groups those that have not failed by their values.
     fn index_writes(&mut self) {
         self.writes.order_by_key(|write| write.span.call);
-        for (index, write) in self.writes.iter().enumerate().filter(|(_, it)| !it.span.has_failed) {
-            let sources = self.sources.entry(write.value.clone()).or_default();
-            let (writes, lengths) = match write.is_put {
-                true => (&mut sources.puts, &mut self.put_lengths),
-                false => (&mut sources.additions, &mut self.added_lengths),
-            };
+        for (index, write) in self.writes.iter().enumerate().filter(|(_, write)| !write.span.has_failed) {
+            let of_value = self.by_value.entry(write.value.clone()).or_default();
+            let writes = if write.is_put { &mut of_value.puts } else { &mut of_value.additions };
+            let lengths = if write.is_put { &mut self.put_lengths } else { &mut self.added_lengths };
             writes.push(index);
             if !write.value.is_empty() && !lengths.contains(&write.value.len()) {
                 lengths.push(write.value.len());
             }
             self.has_puts |= write.is_put;
         }
-        self.accumulate_visibility();
+        self.update_puts_visible_at();
     }
 
-    fn accumulate_visibility(&mut self) {
-        for sources in self.sources.values_mut() {
+    fn update_puts_visible_at(&mut self) {
+        for of_value in self.by_value.values_mut() {
             let mut latest = 0;
-            sources.puts_visible_at.clear();
-            for put in &sources.puts {
+            of_value.puts_visible_at.clear();
+            for put in &of_value.puts {
                 latest = self.writes[*put].visible_at.max(latest);
-                sources.puts_visible_at.push(latest);
+                of_value.puts_visible_at.push(latest);
             }
         }
     }
@@ -180,8 +183,11 @@ impl KeyHistory {
     fn note_first_reads(&mut self) {
         let mut reads = std::mem::take(&mut self.reads);
         reads.order_by_key(IndexedRead::end);
-        for read in reads.iter().filter(|it| !it.is_ambiguous && !matches!(it.seen, ReadValue::Taken(_))) {
-            for value in read.bases.iter().chain(read.added.keys()).filter(|it| !it.is_empty()) {
+        for read in &reads {
+            if read.is_ambiguous || matches!(read.seen, ReadValue::Taken(_)) {
+                continue;
+            }
+            for value in read.bases.iter().chain(read.added.keys()).filter(|value| !value.is_empty()) {
                 if let Some(write) = self.only_write(value).map(|index| &mut self.writes[index])
                     && write.span.call < read.end()
                 {
@@ -189,113 +195,125 @@ impl KeyHistory {
                 }
             }
         }
-        self.accumulate_visibility();
-        reads.iter_mut().for_each(|read| read.based_at = self.based_at(read));
+        self.update_puts_visible_at();
+        for read in &mut reads {
+            read.base_visible_at = self.base_visible_at(read);
+        }
         self.reads = reads;
     }
 
     fn only_write(&self, value: &str) -> Option<usize> {
-        match (self.writes_of(value, true), self.writes_of(value, false)) {
+        match (self.puts_of(value), self.additions_of(value)) {
             ([only], []) | ([], [only]) => Some(*only),
             _ => None,
         }
     }
 
-    /// Returns the indices of the puts, or else the additions, that may have written a value.
-    pub(super) fn writes_of(&self, value: &str, are_puts: bool) -> &[usize] {
-        self.sources.get(value).map_or(&[], |it| if are_puts { &it.puts } else { &it.additions })
+    pub(super) fn puts_of(&self, value: &str) -> &[usize] {
+        self.by_value.get(value).map_or(&[], |writes| &writes.puts)
+    }
+
+    fn additions_of(&self, value: &str) -> &[usize] {
+        self.by_value.get(value).map_or(&[], |writes| &writes.additions)
     }
 
     /// Returns how often a value may have been written.
-    pub(crate) fn possible_writes(&self, value: &str) -> usize {
-        self.writes_of(value, true).len() + self.writes_of(value, false).len()
+    pub(crate) fn write_count(&self, value: &str) -> usize {
+        self.puts_of(value).len() + self.additions_of(value).len()
     }
 
     /// Finds the writes in the result of a read.
-    pub(super) fn read(&self, operation: usize, span: OpSpan, seen: ReadValue) -> IndexedRead {
+    pub(super) fn analyze_read(&self, operation: usize, span: OpSpan, seen: ReadValue) -> IndexedRead {
         let mut read = IndexedRead {
             operation,
             span,
             seen,
-            is_written: true,
+            is_explained: true,
             bases: Vec::new(),
             added: FxHashMap::default(),
             is_ambiguous: false,
-            based_at: None,
+            base_visible_at: None,
         };
         if let ReadValue::Value(text) = &read.seen {
             self.split(&text.clone(), &mut read);
         } else {
             for element in read.seen.values() {
                 *read.added.entry(element.clone()).or_default() += 1;
-                read.is_written &= !self.writes_of(element, false).is_empty();
+                read.is_explained &= !self.additions_of(element).is_empty();
             }
         }
-        read.based_at = self.based_at(&read);
+        read.base_visible_at = self.base_visible_at(&read);
         read
     }
 
     /// Splits a value, in all possible ways, into a put and the suffixes that were appended to it.
     fn split(&self, text: &str, read: &mut IndexedRead) {
         let end = read.end();
-        let is_written = |part: Option<&str>, is_put| {
-            part.and_then(|it| self.writes_of(it, is_put).first())
-                .is_some_and(|it| self.writes[*it].span.call < end)
-        };
-        let puts = self.put_lengths.iter().copied().filter(|length| is_written(text.get(..*length), true));
-        let base_lengths = Vec::from_iter(puts.chain([0]));
-        // First find the offsets that a base and suffixes can reach, then keep the parts that lead to the end.
+        let has_begun = |writes: &[usize]| writes.first().is_some_and(|at| self.writes[*at].span.call < end);
+        let is_base = |length: &usize| text.get(..*length).is_some_and(|base| has_begun(self.puts_of(base)));
+        let is_suffix = |part: &str| has_begun(self.additions_of(part));
+        // The length 0 is that of the initial value.
+        let base_lengths: Vec<_> = self.put_lengths.iter().copied().filter(is_base).chain([0]).collect();
+        // Going forwards, find the offsets that a base and suffixes can reach.
         let mut is_reached = vec![false; text.len() + 1];
-        base_lengths.iter().for_each(|length| is_reached[*length] = true);
+        for length in &base_lengths {
+            is_reached[*length] = true;
+        }
         let mut suffixes = Vec::new();
         for start in 0..text.len() {
             for part in self.added_lengths.iter().map(|length| start..start + length) {
-                if is_reached[start] && is_written(text.get(part.clone()), false) {
+                if is_reached[start] && text.get(part.clone()).is_some_and(is_suffix) {
                     is_reached[part.end] = true;
                     suffixes.push(part);
                 }
             }
         }
+        // Going backwards, keep the parts that lead to the end of the text.
         let mut leads_to_end = vec![false; text.len() + 1];
         leads_to_end[text.len()] = true;
         for part in suffixes.into_iter().rev() {
             if leads_to_end[part.end] {
-                read.is_ambiguous |= std::mem::replace(&mut leads_to_end[part.start], true);
+                read.is_ambiguous |= leads_to_end[part.start];
+                leads_to_end[part.start] = true;
                 *read.added.entry(text[part].into()).or_default() += 1;
             }
         }
-        read.bases.extend(
-            base_lengths.into_iter().filter(|it| leads_to_end[*it]).map(|it| Text::from(&text[..it])),
-        );
+        let usable = base_lengths.into_iter().filter(|length| leads_to_end[*length]);
+        read.bases = usable.map(|length| Text::from(&text[..length])).collect();
         read.is_ambiguous |= read.bases.len() > 1;
-        read.is_written = !read.bases.is_empty();
+        read.is_explained = !read.bases.is_empty();
     }
 
-    fn based_at(&self, read: &IndexedRead) -> Option<u64> {
-        let of_base = |base: &Text| {
-            let sources = self.sources.get(base)?;
-            let begun = sources.puts.partition_point(|put| self.writes[*put].span.call < read.end());
-            sources.puts_visible_at[..begun].last().copied()
+    /// Returns the time by which the base of a read had certainly been put. A later write cannot be hidden by that put.
+    fn base_visible_at(&self, read: &IndexedRead) -> Option<u64> {
+        let puts_visible_at = |base: &Text| {
+            let of_base = self.by_value.get(base)?;
+            let begun = of_base.puts.partition_point(|put| self.writes[*put].span.call < read.end());
+            of_base.puts_visible_at[..begun].last().copied()
         };
-        let latest = read.bases.iter().filter_map(of_base).max()?;
-        // The base came before each suffix.
-        let suffixes = read.added.keys().filter(|_| !read.is_ambiguous).filter_map(|it| self.only_write(it));
-        // A suffix that was visible before its base was called has been applied again, at an unknown time.
-        let base = read.bases.first().filter(|it| !it.is_empty()).and_then(|it| self.only_write(it));
-        let called = base.map_or(0, |it| self.writes[it].span.call);
-        Some(suffixes.map(|it| self.writes[it].visible_at).filter(|at| *at >= called).fold(latest, u64::min))
+        let latest = read.bases.iter().filter_map(puts_visible_at).max()?;
+        if read.is_ambiguous {
+            return Some(latest);
+        }
+        // The base came before each suffix, so a suffix that was visible earlier gives a better bound. But one that was
+        // visible before the base was even called has been applied again, at an unknown time.
+        let base = read.bases.first().filter(|base| !base.is_empty());
+        let called = base.and_then(|base| self.only_write(base)).map_or(0, |put| self.writes[put].span.call);
+        let suffixes = read.added.keys().filter_map(|suffix| self.only_write(suffix));
+        let bounds = suffixes.map(|write| self.writes[write].visible_at).filter(|at| *at >= called);
+        Some(bounds.fold(latest, u64::min))
     }
 
     /// Returns whether a write would show in a read that came after it, since nothing can have replaced or removed it.
     fn would_show(&self, read: &IndexedRead, write: &IndexedWrite) -> bool {
-        let is_removed =
-            self.has_unknown_removal || self.sources.get(&write.value).is_some_and(|it| it.is_removed);
+        let is_removed = self.has_unknown_removal
+            || self.by_value.get(&write.value).is_some_and(|writes| writes.is_removed);
         let can_show = match read.seen {
             ReadValue::Value(_) => write.is_put || !write.value.is_empty(),
             ReadValue::List(_) | ReadValue::Set(_) => !self.has_puts,
             ReadValue::Count(_) | ReadValue::Taken(_) => false,
         };
-        can_show && !is_removed && !write.span.has_failed && read.based_at < Some(write.span.call)
+        can_show && !is_removed && !write.span.has_failed && read.base_visible_at < Some(write.span.call)
     }
 
     /// Returns whether a read shows a state before a write that had begun.
@@ -312,22 +330,21 @@ impl KeyHistory {
         read: &'a IndexedRead,
         time: u64,
     ) -> impl Iterator<Item = &'a IndexedWrite> {
-        let first = self.writes.partition_point(|write| Some(write.span.call) <= read.based_at);
+        let first = self.writes.partition_point(|write| Some(write.span.call) <= read.base_visible_at);
         let begun = self.writes[first..].iter().take_while(move |write| write.span.call < time);
+        let due = begun.filter(move |write| write.visible_at < time && self.would_show(read, write));
         // A value that was added `n` times must occur `n` times, except in a set.
-        let mut due = FxHashMap::<Text, usize>::default();
-        begun.filter(move |write| write.visible_at < time && self.would_show(read, write)).filter(
-            move |write| {
-                let count = due.entry(write.value.clone()).or_default();
-                *count = if matches!(read.seen, ReadValue::Set(_)) { 1 } else { *count + 1 };
-                write.is_put || read.occurrences(&write.value, false) < *count
-            },
-        )
+        let mut expected = FxHashMap::<Text, usize>::default();
+        due.filter(move |write| {
+            let count = expected.entry(write.value.clone()).or_default();
+            *count = if matches!(read.seen, ReadValue::Set(_)) { 1 } else { *count + 1 };
+            write.is_put || read.occurrences(&write.value, write.is_put) < *count
+        })
     }
 
     /// Returns whether a read has an element or a suffix more often than it was written.
     pub(super) fn has_duplicate(&self, read: &IndexedRead) -> bool {
         !read.is_ambiguous
-            && read.added.iter().any(|(value, count)| (1..*count).contains(&self.possible_writes(value)))
+            && read.added.iter().any(|(value, count)| (1..*count).contains(&self.write_count(value)))
     }
 }

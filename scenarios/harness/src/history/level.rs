@@ -56,6 +56,7 @@ impl Level {
 
     /// Returns the isolation level, for levels of transactions.
     pub fn isolation(self) -> Option<Isolation> {
+        use transactions::Level as Basic;
         Some(match self {
             Level::Linearizable
             | Level::Sequential
@@ -68,15 +69,13 @@ impl Level {
             | Level::Causal => return None,
             Level::ReadUncommitted => Isolation::ReadUncommitted,
             Level::RepeatableRead => Isolation::RepeatableRead,
-            Level::ReadCommitted => transactions::Level::ReadCommitted.into(),
-            Level::SnapshotIsolation => transactions::Level::SnapshotIsolation.into(),
-            Level::StrongSessionSnapshotIsolation => {
-                transactions::Level::StrongSessionSnapshotIsolation.into()
-            }
-            Level::StrongSnapshotIsolation => transactions::Level::StrongSnapshotIsolation.into(),
-            Level::Serializable => transactions::Level::Serializable.into(),
-            Level::StrongSessionSerializable => transactions::Level::StrongSessionSerializable.into(),
-            Level::StrictSerializable => transactions::Level::StrictSerializable.into(),
+            Level::ReadCommitted => Basic::ReadCommitted.into(),
+            Level::SnapshotIsolation => Basic::SnapshotIsolation.into(),
+            Level::StrongSessionSnapshotIsolation => Basic::StrongSessionSnapshotIsolation.into(),
+            Level::StrongSnapshotIsolation => Basic::StrongSnapshotIsolation.into(),
+            Level::Serializable => Basic::Serializable.into(),
+            Level::StrongSessionSerializable => Basic::StrongSessionSerializable.into(),
+            Level::StrictSerializable => Basic::StrictSerializable.into(),
         })
     }
 

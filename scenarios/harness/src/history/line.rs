@@ -1,6 +1,8 @@
 //! Converts between operations and the JSON objects of clients, recordings and exports.
 //!
-//! The `details` of an operation keep the fields that its client has printed, since a model may need any of them.
+//! An object looks like `{"op": "put", "key": 1, "value": 2, "ok": true}`. An `Operation` has Jepsen's form: a name
+//! `f`, a key, one EDN `value` for all arguments, and an answer. Its `details` keep the fields that its client has
+//! printed, since a model may need any of them.
 
 use serde_json::{Map, Value, json};
 use stormglass_checker::ClientNames;
@@ -22,6 +24,7 @@ pub fn answered(fields: &Fields) -> Operation {
     operation(fields, Some(Edn::from(&answer_of(fields))))
 }
 
+/// Converts the fields to an operation. Without an `answer`, its outcome is unknown.
 fn operation(fields: &Fields, answer: Option<Edn>) -> Operation {
     let name = name_of(fields);
     let field = |name| fields.get(name).map_or(Edn::Nil, Edn::from);
@@ -40,10 +43,12 @@ fn operation(fields: &Fields, answer: Option<Edn>) -> Operation {
     operation.is_final = field("final") == Edn::Bool(true);
     operation.outcome = answer.map_or(Outcome::Unknown, |answer| Outcome::Ok { at: 0, answer });
     let mut details = Box::<Details>::default();
-    let is_kept = |name: &str| name != "final" && (name != "output" || list_output(&operation).is_none());
-    details.fields.extend(
-        fields.iter().filter(|(name, _)| is_kept(name)).map(|(name, value)| pair(name, value.into())),
-    );
+    for (name, value) in fields {
+        let is_stored_elsewhere = name == "final" || name == "output" && list_output(&operation).is_some();
+        if !is_stored_elsewhere {
+            details.fields.push(pair(name, value.into()));
+        }
+    }
     operation.details = Some(details);
     operation
 }
@@ -55,27 +60,27 @@ fn list_output(operation: &Operation) -> Option<&Edn> {
 
 /// Returns whether a client has printed the field `output`, which tells an empty answer from a missing one.
 pub(crate) fn has_output(operation: &Operation) -> bool {
-    operation.details.iter().flat_map(|it| &it.fields).any(|(name, _)| name.name() == Some("output"))
+    let Some(details) = &operation.details else { return false };
+    details.fields.iter().any(|(name, _)| name.name() == Some("output"))
 }
 
 fn pair(name: &str, value: Edn) -> (Edn, Edn) {
     (Edn::Text(name.to_owned()), value)
 }
 
-/// Extracts the answer from an operation's fields. Empty fields are ignored, because Go clients
-/// also print unset fields.
+/// Extracts the answer from the fields. Empty ones are ignored, because Go clients also print unset fields.
 fn answer_of(fields: &Fields) -> Value {
     let given = |name| fields.get(name).filter(|value| !is_empty(Some(value)));
-    match fields.get("ok") {
-        _ if is_read(fields) || matches!(&*name_of(fields), "send" | "poll" | "scan") => {
-            json!(fields.get("output"))
-        }
-        Some(Value::Bool(false)) => json!({"ok": false}),
-        _ if given("result").is_some() => json!({"result": fields["result"]}),
-        ok => {
-            let flag = fields.get("output").filter(|output| output.is_boolean());
-            json!(given("txn").or(given("output")).or(ok).or(flag))
-        }
+    let (output, ok) = (fields.get("output"), fields.get("ok"));
+    if is_read(fields) || matches!(&*name_of(fields), "send" | "poll" | "scan") {
+        json!(output)
+    } else if ok == Some(&Value::Bool(false)) {
+        json!({"ok": false})
+    } else if let Some(result) = given("result") {
+        json!({"result": result})
+    } else {
+        // An output of `false` counts as empty, so it is the answer only if there is no other.
+        json!(given("txn").or(given("output")).or(ok).or(output.filter(|output| output.is_boolean())))
     }
 }
 
@@ -108,7 +113,8 @@ pub fn parse(line: &str) -> Result<ParsedOp, String> {
 
 /// Returns an operation as the object that `stormglass check` reads. Only a transaction has a field for its failure.
 pub fn object(operation: &Operation, clients: &ClientNames, rules: &CheckRules) -> Edn {
-    let mut fields = operation.details.as_ref().map_or_else(|| fields_of(operation), |it| it.fields.clone());
+    let mut fields =
+        operation.details.as_ref().map_or_else(|| fields_of(operation), |details| details.fields.clone());
     fields.extend(list_output(operation).map(|output| pair("output", output.clone())));
     if fields.iter().any(|(name, _)| name.name() == Some("txn")) {
         fields.retain(|(name, _)| name.name() != Some("op"));
@@ -123,11 +129,11 @@ pub fn object(operation: &Operation, clients: &ClientNames, rules: &CheckRules) 
     if operation.is_final && rules.own_workload().is_some() {
         fields.push(pair("final", Edn::Bool(true)));
     }
-    let client = match rules.has_typed_format {
-        true => Edn::from(&json!(operation.client)),
-        false => Edn::Text(name_in_file(clients, operation.client)),
-    };
-    fields.push(pair("client", client));
+    if rules.has_typed_format {
+        fields.push(pair("client", Edn::from(&json!(operation.client))));
+    } else {
+        fields.push(pair("client", Edn::Text(name_in_file(clients, operation.client))));
+    }
     fields.push(pair("call", Edn::from(&json!(operation.call))));
     fields.extend(operation.returned_at().map(|at| pair("return", Edn::from(&json!(at)))));
     Edn::Map(fields)
@@ -148,10 +154,9 @@ fn fields_of(operation: &Operation) -> Vec<(Edn, Edn)> {
         }
         _ => {
             add("value", Some(value).filter(|value| **value != Edn::Nil));
-            add(
-                "output",
-                operation.answer().filter(|it| it.items().is_none() && (name == "get" || **it != Edn::Nil)),
-            );
+            // `object` adds an answer that is a list.
+            let single = operation.answer().filter(|answer| answer.items().is_none());
+            add("output", single.filter(|answer| name == "get" || **answer != Edn::Nil));
         }
     }
     fields

@@ -1,7 +1,8 @@
 //! Histories, the rules of their checks, and the analyses that need neither a run nor a workload.
 //!
-//! `index` knows which writes a read contains. `read_back`, `symptoms` and the disputes of reports are built on it.
-//! `workloads/checking/` joins these parts into the check of a whole history.
+//! `entry` reduces operations to reads and writes of values, and `index` finds the writes that each read contains. On
+//! them build `read_back` (lost writes), `symptoms` (the kind of a violation) and `dispute` (its explanation in
+//! reports). `workloads/checking/` joins these parts into the check of a whole history.
 
 #![expect(missing_docs, reason = "only the front ends use it, and clap would print some comments")]
 

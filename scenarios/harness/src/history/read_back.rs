@@ -1,9 +1,8 @@
 //! Checks that the reads at the end of a simulated run reflect every acknowledged write.
 //!
-//! Consistency levels that ignore real time allow arbitrarily stale reads, so their checks can miss
-//! data loss. But the final reads happen after the faults have ended and the system has had time to
-//! recover, so they should be up to date. A write that all of them miss is *lost*. If only some
-//! miss it, the replicas have *diverged*.
+//! Consistency levels that ignore real time allow arbitrarily stale reads, so their checks can miss data loss. But the
+//! final reads happen after the faults have ended and the system has had time to recover, so they should be up to date.
+//! A write that all of them miss is *lost*. If only some miss it, the replicas have *diverged*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,23 +54,21 @@ enum WriteOrder {
     RealTime,
 }
 
-/// The writes that final reads must reflect. It need not be rebuilt when reads are appended to its history.
+/// The writes that final reads must reflect. It stays valid when further reads are appended to its history.
 pub struct DueWrites {
-    data: DataType,
+    data_type: DataType,
     index: HistoryIndex,
 }
 
 impl CheckRules {
-    fn data(&self) -> Option<DataType> {
+    /// Returns `None` if final reads need not or cannot be compared with the writes.
+    fn data_type(&self) -> Option<DataType> {
+        use Workload::{Bank, Broadcast, GSet, Kafka, Set, SetFull};
         match self.own_workload() {
-            Some(
-                Workload::Set | Workload::SetFull | Workload::GSet | Workload::Broadcast | Workload::Kafka,
-            ) => {
-                return Some(DataType::Elements);
-            }
-            Some(Workload::Bank) => return Some(DataType::Balances),
+            Some(Set | SetFull | GSet | Broadcast | Kafka) => return Some(DataType::Elements),
+            Some(Bank) => return Some(DataType::Balances),
+            Some(_) => return None,
             None => {}
-            _ => return None,
         }
         let order = match self.level {
             // At these levels, the checker itself notices a lost write.
@@ -111,21 +108,20 @@ impl CheckRules {
     /// Indexes the writes of a history for the comparison with its final reads. Returns `None` if the checker itself
     /// notices every lost write, or if the data type is unknown.
     pub fn due_writes(&self, history: &[Operation]) -> Option<DueWrites> {
-        let entry = |op: &Operation| match changes(op) {
-            true => IndexedOp::of(op),
-            false => IndexedOp { span: OpSpan::of(op), effects: Vec::new(), description: String::new() },
-        };
-        Some(DueWrites {
-            data: self.data()?,
-            index: HistoryIndex::of_writes(&Vec::from_iter(history.iter().map(entry))),
-        })
+        let data_type = self.data_type()?;
+        // Reads keep their positions, but their results, which may be long, are not converted.
+        let empty = |op| IndexedOp { span: OpSpan::of(op), effects: Vec::new(), description: String::new() };
+        let entries: Vec<_> =
+            history.iter().map(|op| if changes(op) { IndexedOp::of(op) } else { empty(op) }).collect();
+        Some(DueWrites { data_type, index: HistoryIndex::of_writes(&entries) })
     }
 }
 
 impl DueWrites {
     /// Returns whether the completed `read` misses an acknowledged write.
     pub fn is_behind(&self, history: &[Operation], read: &Operation) -> bool {
-        accesses(read).iter().any(|it| it.verb == Verb::Read && !self.missed(history, read, it).is_empty())
+        let mut reads = accesses(read).into_iter().filter(|access| access.verb == Verb::Read);
+        reads.any(|access| !self.missed(history, read, &access).is_empty())
     }
 
     /// Returns the indices of the acknowledged writes that a final read misses. A wrong counter or balance does not
@@ -136,39 +132,41 @@ impl DueWrites {
         };
         let is_due =
             |index: &usize| OpSpan::of(&history[*index]).is_acknowledged && !history[*index].is_final;
-        let possible = || key.writes.iter().filter(|write| !write.span.has_failed);
-        let all =
-            || Vec::from_iter(possible().map(|write| write.operation).chain(key.opaque.iter().copied()));
-        // Returns the writes that `counts` accepts and that `seen` lacks, as if the read had followed them all.
-        let lacking = |seen, counts: &dyn Fn(&IndexedWrite) -> bool| {
-            let read = key.read(history.len(), OpSpan { end: None, ..OpSpan::of(reader) }, seen);
-            Vec::from_iter(key.missed(&read, NEVER).filter(|it| counts(it)).map(|it| it.operation))
+        let unfailed = || key.writes.iter().filter(|write| !write.span.has_failed);
+        let all_changes = || -> Vec<usize> {
+            unfailed().map(|write| write.operation).chain(key.opaque.iter().copied()).collect()
         };
-        let missed = match self.data {
-            DataType::Elements => lacking(ReadValue::of(read.value), &|_| true),
+        // A read without an end counts as having followed all writes.
+        let analyze =
+            |seen| key.analyze_read(history.len(), OpSpan { end: None, ..OpSpan::of(reader) }, seen);
+        let missed = match self.data_type {
+            DataType::Elements => {
+                key.missed(&analyze(ReadValue::of(read.value)), NEVER).map(|write| write.operation).collect()
+            }
             DataType::Registers(order) => {
                 let value = text_of(read.value);
                 // At these levels, an append may have been applied to any earlier value.
-                if possible().any(|write| !write.is_put && value.ends_with(&*write.value)) {
+                if unfailed().any(|write| !write.is_put && value.ends_with(&*write.value)) {
                     return BTreeSet::new();
                 }
-                lacking(ReadValue::Value(value.clone()), &|write| order.must_replace(key, write, &value))
+                let read = analyze(ReadValue::Value(value.clone()));
+                let newer = key.missed(&read, NEVER).filter(|write| order.must_replace(key, write, &value));
+                newer.map(|write| write.operation).collect()
             }
             DataType::Counters => {
                 // All uncertain decrements may have taken effect.
-                let least = |write: &IndexedWrite| {
+                let least_effect = |write: &IndexedWrite| {
                     let amount = i128::from(write.value.parse::<i64>().ok()?);
                     Some(if is_due(&write.operation) { amount } else { amount.min(0) })
                 };
-                let least: Option<i128> = possible().map(least).sum();
-                if canonical(read.value).parse().is_ok_and(|seen| Some(seen) < least) {
-                    all()
-                } else {
-                    Vec::new()
-                }
+                let minimum: Option<i128> = unfailed().map(least_effect).sum();
+                let is_too_low = canonical(read.value).parse().is_ok_and(|count| Some(count) < minimum);
+                if is_too_low { all_changes() } else { Vec::new() }
             }
-            DataType::Balances if balances::is_possible(history, &all(), read) == Some(false) => all(),
-            DataType::Balances => Vec::new(),
+            DataType::Balances => {
+                let is_wrong = balances::is_possible(history, &all_changes(), read) == Some(false);
+                if is_wrong { all_changes() } else { Vec::new() }
+            }
         };
         missed.into_iter().filter(is_due).collect_by_insert()
     }
@@ -177,10 +175,8 @@ impl DueWrites {
 impl WriteOrder {
     /// Returns whether a write, which began after all writes of `value` had ended, must have replaced that value.
     fn must_replace(self, key: &KeyHistory, write: &IndexedWrite, value: &Text) -> bool {
-        // `true` selects the puts of the value, as opposed to appends.
-        let sources = key.writes_of(value, true);
-        // Equal values prove that a transaction has read a write only if the value was written once, and is not the
-        // initial one.
+        let sources = key.puts_of(value);
+        // An equal value proves that a transaction has read a write only if that value is unique, and not the initial.
         let has_read = sources.len() == 1 && !value.is_empty() && write.observed.as_ref() == Some(value);
         sources.iter().all(|source| match self {
             WriteOrder::Unknown => false,
@@ -198,68 +194,73 @@ struct MissedWrites<'a> {
     writes: BTreeSet<usize>,
 }
 
-/// Compares each client's last final read of each key with the acknowledged writes.
+/// Compares each client's last final read of each key with the acknowledged writes. Returns the lost writes, or else
+/// those on which the replicas have diverged.
 pub(crate) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames) -> Option<FoundAnomaly> {
+    // By key, and then by client. A later read replaces an earlier one.
     let mut reads: BTreeMap<Option<String>, BTreeMap<u64, MissedWrites<'_>>> = BTreeMap::new();
-    let mut has_finished = BTreeMap::new();
+    let mut is_last_answered = BTreeMap::new();
     for (index, operation) in history.iter().enumerate().filter(|(_, op)| op.is_final) {
         let is_answered = operation.answer().is_some();
         // The sessions of a client share its name.
         let client =
             clients.get(operation.client).and_then(|name| clients.find(name)).unwrap_or(operation.client);
-        has_finished.insert(client, is_answered);
-        for read in accesses(operation).into_iter().filter(|it| is_answered && it.verb == Verb::Read) {
+        is_last_answered.insert(client, is_answered);
+        for read in accesses(operation).into_iter().filter(|access| is_answered && access.verb == Verb::Read)
+        {
             let of_key = reads.entry(read.key.clone()).or_default();
             of_key.insert(client, MissedWrites { operation: index, read, writes: BTreeSet::new() });
         }
     }
-    // Writes count as lost only if every client's last final read got a reply, because a replica
-    // that has not replied may still have them.
-    let have_all_answered = has_finished.into_values().all(|has_finished| has_finished);
+    // A replica that has not answered its last final read may still have the writes, so none counts as lost then.
+    let have_all_answered = is_last_answered.into_values().all(|is_answered| is_answered);
     let mut lost = Vec::new();
     let mut diverged = Vec::new();
     for of_key in reads.into_values() {
-        let mut shortfalls = Vec::from_iter(of_key.into_values());
-        shortfalls
-            .iter_mut()
-            .for_each(|it| it.writes = due.missed(history, &history[it.operation], &it.read));
-        let mut writes = shortfalls[0].writes.clone();
-        writes.retain(|write| have_all_answered && shortfalls.iter().all(|it| it.writes.contains(write)));
-        if writes.is_empty() {
-            diverged.extend(shortfalls.into_iter().filter(|it| !it.writes.is_empty()));
+        let mut of_key: Vec<_> = of_key.into_values().collect();
+        for last in &mut of_key {
+            last.writes = due.missed(history, &history[last.operation], &last.read);
+        }
+        let mut missed_by_all = of_key[0].writes.clone();
+        missed_by_all.retain(|write| of_key.iter().all(|last| last.writes.contains(write)));
+        if have_all_answered && !missed_by_all.is_empty() {
+            lost.push(MissedWrites { writes: missed_by_all, ..of_key.swap_remove(0) });
         } else {
-            lost.push(MissedWrites { writes, ..shortfalls.swap_remove(0) });
+            diverged.extend(of_key.into_iter().filter(|last| !last.writes.is_empty()));
         }
     }
-    let (kind, shortfalls) = if lost.is_empty() { (Kind::Diverged, diverged) } else { (Kind::Lost, lost) };
-    let MissedWrites { operation, read, writes } = shortfalls.first()?;
-    let missing: BTreeSet<usize> = shortfalls.iter().flat_map(|it| &it.writes).collect_by_insert();
+    let (kind, wrong_reads) = if lost.is_empty() { (Kind::Diverged, diverged) } else { (Kind::Lost, lost) };
+    describe(kind, &wrong_reads, due.data_type, history, clients)
+}
+
+/// Describes the first of the `wrong_reads`, if there is one, and counts the writes that any of them misses.
+fn describe(
+    kind: Kind,
+    wrong_reads: &[MissedWrites<'_>],
+    data_type: DataType,
+    history: &[Operation],
+    clients: &ClientNames,
+) -> Option<FoundAnomaly> {
+    let MissedWrites { operation, read, writes } = wrong_reads.first()?;
+    let first_missed = *writes.first()?;
+    let missing: BTreeSet<usize> = wrong_reads.iter().flat_map(|wrong| &wrong.writes).collect_by_insert();
     let cases = missing.len();
-    let write = &history[*writes.first()?];
-    let reason = match due.data {
-        DataType::Counters | DataType::Balances => {
-            format!("which cannot include all {} acknowledged writes", writes.len())
-        }
-        DataType::Registers(_) | DataType::Elements => {
-            let listed = missing.iter().take(MAX_LISTED).map(|write| brief(&history[*write].to_string()));
-            let listed =
-                Vec::from_iter(listed.chain((cases > MAX_LISTED).then(|| "…".to_owned()))).join(", ");
-            let total = if cases > 1 {
-                format!("; {cases} acknowledged writes are missing: {listed}")
-            } else {
-                String::new()
-            };
-            format!("although {}'s {write} had been acknowledged{total}", clients.show(write.client))
-        }
-    };
+    let reader = clients.show(history[*operation].client);
     let key = read.key.as_ref().map(|key| format!(" of key {}", brief(key))).unwrap_or_default();
-    let sentence = format!(
-        "{}'s final read{key} returned {}, {reason}",
-        clients.show(history[*operation].client),
-        brief(&read.value.to_json())
-    );
-    let operations = writes.first().copied().into_iter().chain([*operation]).collect();
-    Some(FoundAnomaly { kind, cases, sentence, operations })
+    let mut sentence = format!("{reader}'s final read{key} returned {}, ", brief(&read.value.to_json()));
+    if matches!(data_type, DataType::Counters | DataType::Balances) {
+        sentence += &format!("which cannot include all {} acknowledged writes", writes.len());
+    } else {
+        let write = &history[first_missed];
+        sentence += &format!("although {}'s {write} had been acknowledged", clients.show(write.client));
+        if cases > 1 {
+            let listed: Vec<_> =
+                missing.iter().take(MAX_LISTED).map(|at| brief(&history[*at].to_string())).collect();
+            let more = if cases > MAX_LISTED { ", …" } else { "" };
+            sentence += &format!("; {cases} acknowledged writes are missing: {}{more}", listed.join(", "));
+        }
+    }
+    Some(FoundAnomaly { kind, cases, sentence, operations: vec![first_missed, *operation] })
 }
 
 /// Truncates and escapes text from the history, so that it fits into a one-line message.

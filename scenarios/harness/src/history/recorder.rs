@@ -1,12 +1,12 @@
-//! Collects the calls and replies of clients into a history. The caller supplies the times, which may be virtual or
-//! real.
+//! Collects the calls and replies of clients into a history. The caller supplies virtual or real times.
 
 use std::time::Duration;
 
 use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::{Operation, Outcome};
 
-/// The lowest number of a session, which is one connection of a client. Clients have the numbers below it.
+/// The lowest number of a *session*, which is one connection of a client. Clients have the numbers below it, and
+/// session `s` of client `c` has the number `(c + 1) * FIRST_SESSION + s`.
 const FIRST_SESSION: u64 = 1 << 40;
 
 /// What stands between the name of a client and the number of one of its sessions in a file.
@@ -33,20 +33,17 @@ impl<O> Recorder<O> {
         self.latest
     }
 
-    /// Returns the number of a client. A new one that is named `c3` gets 3 if that is free, and any other the lowest
-    /// free one.
+    /// Returns a client's number. A new one named `c3` gets 3 if that is free, and any other the lowest free number.
     pub fn number(&mut self, client: &str) -> u64 {
-        number_in(&mut self.clients, client)
-    }
-}
-
-fn number_in(clients: &mut ClientNames, client: &str) -> u64 {
-    clients.find(client).unwrap_or_else(|| {
-        let number = number_in_name(client).into_iter().chain(0..).find(|it| clients.get(*it).is_none());
+        if let Some(number) = self.clients.find(client) {
+            return number;
+        }
+        let mut candidates = number_in_name(client).into_iter().chain(0..);
+        let number = candidates.find(|number| self.clients.get(*number).is_none());
         let number = number.expect("there are more numbers than clients");
-        clients.insert(number, client);
+        self.clients.insert(number, client);
         number
-    })
+    }
 }
 
 fn number_in_name(client: &str) -> Option<u64> {
@@ -61,8 +58,7 @@ impl Recorder {
         self.operations.len() - 1
     }
 
-    /// Replaces a call with the whole operation, whose answer may have supplied further arguments. Returns the time of
-    /// its end.
+    /// Replaces a call with the whole operation, whose answer may have added arguments. Returns the time of its end.
     pub fn end(&mut self, index: usize, mut ended: Operation, now: Duration) -> u64 {
         let time = self.timestamp(now);
         if let Outcome::Ok { at, .. } | Outcome::Failed { at } = &mut ended.outcome {
@@ -100,13 +96,14 @@ impl Recorder {
 
     /// Returns the number of the client or the session that `name_in_file` has named.
     pub fn number_from_file(&mut self, name: &str) -> u64 {
-        match name.split_once(SESSION_MARK).map(|(client, session)| (client, session.parse())) {
+        if let Some((client, session)) = name.split_once(SESSION_MARK)
+            && let Ok(session) = session.parse()
             // The bound keeps the number of the session from overflowing.
-            Some((client, Ok(session))) if number_in_name(client).is_some_and(|it| it < 1 << 20) => {
-                self.session(client, session)
-            }
-            _ => self.number(name),
+            && number_in_name(client).is_some_and(|number| number < 1 << 20)
+        {
+            return self.session(client, session);
         }
+        self.number(name)
     }
 }
 

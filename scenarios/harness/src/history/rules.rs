@@ -1,17 +1,17 @@
-//! The settings of a history's check: its model, its consistency level, and the anomalies that are allowed. Each front
-//! end builds them.
+//! The settings of a history's check: its model, its consistency level, and the anomalies that are allowed.
 
 use stormglass_checker::workloads::{Kind, Operation, Settings, Workload};
 
 use super::{BuiltIn, Level, ModelName, changes};
 
-/// The rules of a check. Rust tests, story files, Maelstrom tests, recordings and exports all state theirs in this form.
+/// The rules of a check, in the form that Rust tests, story files, Maelstrom tests, recordings and exports share.
 #[derive(Clone)]
 pub struct CheckRules {
     pub producer: Producer,
     /// `None` stands for a model or a check of the user's own.
     pub checker: Option<BuiltIn>,
     pub level: Level,
+    /// The anomalies that are tolerated or rejected, contrary to the checker's default.
     pub allow: Vec<Kind>,
     pub forbid: Vec<Kind>,
     pub scans: Vec<ScanRule>,
@@ -21,9 +21,9 @@ pub struct CheckRules {
     pub own_claim: Option<String>,
     /// The most states that a search may explore, if that is not the checker's default.
     pub budget: Option<u64>,
-    /// Whether the history is stored like a [`History`](crate::History): its export numbers the clients, the run's
-    /// digest omits failed operations, and unfinished final reads can show a loss.
-    /// Users' findings and scripts rely on that for `Workload::kv` and `Workload::list`.
+    /// Whether `Workload::kv` or `Workload::list` has recorded it. Users' findings and scripts rely on these behaving
+    /// like a typed [`History`](crate::History): the export numbers the clients, the run's digest omits failed
+    /// operations, and unfinished final reads can show a loss.
     pub has_typed_format: bool,
 }
 
@@ -68,7 +68,7 @@ impl CheckRules {
         self.checker?.model()
     }
 
-    /// Returns the workload, if it has a check of its own and not that of a model.
+    /// Returns the workload, unless it is checked as a model, as `lin-kv` is checked as `cas-register`.
     pub fn own_workload(&self) -> Option<Workload> {
         match self.checker? {
             BuiltIn::Workload(workload) if self.model().is_none() => Some(workload),
@@ -78,7 +78,8 @@ impl CheckRules {
 
     /// Returns whether the workload's checker can report an anomaly.
     pub fn has_anomaly(&self, kind: Kind) -> bool {
-        self.own_workload().is_some_and(|it| it.forbids().contains(&kind) || it.allows().contains(&kind))
+        let Some(workload) = self.own_workload() else { return false };
+        workload.forbids().contains(&kind) || workload.allows().contains(&kind)
     }
 
     /// Returns whether `allow` may name an anomaly: one of the checker's, or `Lost` or `Diverged` from the final reads.
@@ -88,8 +89,7 @@ impl CheckRules {
         self.has_anomaly(kind) || matches!(kind, Kind::Lost | Kind::Diverged) && has_final_reads
     }
 
-    /// Returns whether the check treats the end of a history as the final state. Such a check could reject a
-    /// prefix of a valid history.
+    /// Returns whether the check takes the end of a history for the final state, and so could reject a valid prefix.
     pub fn needs_complete_history(&self) -> bool {
         match self.own_workload() {
             None => self.level == Level::Convergence || self.own_claim.is_some(),
@@ -101,7 +101,7 @@ impl CheckRules {
 
     /// Returns whether an operation is passed to the checker. Failed operations go only to checkers that use them, for
     /// example to detect a read of an aborted write.
-    pub(crate) fn checks(&self, operation: &Operation) -> bool {
+    pub(crate) fn is_for_checker(&self, operation: &Operation) -> bool {
         !operation.has_failed()
             || operation.f == "txn"
             || self.producer == Producer::Maelstrom
@@ -117,14 +117,17 @@ impl CheckRules {
         settings.forbidden.clone_from(&self.forbid);
         settings.level = self.level.isolation().unwrap_or(settings.level);
         // Unless the rules name it, reading a refused write is as wrong as reading what no client wrote.
-        let is_named = self.allow.iter().chain(&self.forbid).any(|kind| *kind == Kind::AbortedRead);
-        if let Some(workload) =
-            self.own_workload().filter(|_| !is_named && self.producer != Producer::Maelstrom)
+        let is_named = self.allow.contains(&Kind::AbortedRead) || self.forbid.contains(&Kind::AbortedRead);
+        if let Some(workload) = self.own_workload()
+            && !is_named
+            && self.producer != Producer::Maelstrom
         {
-            let is_allowed = self.allow.iter().chain(workload.allows()).any(|kind| *kind == Kind::Unexpected);
-            match is_allowed && !self.forbid.contains(&Kind::Unexpected) {
-                true => settings.allowed.push(Kind::AbortedRead),
-                false => settings.forbidden.push(Kind::AbortedRead),
+            let is_allowed =
+                self.allow.contains(&Kind::Unexpected) || workload.allows().contains(&Kind::Unexpected);
+            if is_allowed && !self.forbid.contains(&Kind::Unexpected) {
+                settings.allowed.push(Kind::AbortedRead);
+            } else {
+                settings.forbidden.push(Kind::AbortedRead);
             }
         }
         settings
@@ -145,10 +148,8 @@ impl CheckRules {
             add("--level", vec![&self.level.name()]);
         }
         add("--forbid", self.forbid.iter().map(|kind| kind.name()).collect());
-        add(
-            "--scans",
-            self.scans.iter().map(|it| if *it == ScanRule::Atomic { "atomic" } else { "sorted" }).collect(),
-        );
+        let name_of = |rule: &ScanRule| if *rule == ScanRule::Atomic { "atomic" } else { "sorted" };
+        add("--scans", self.scans.iter().map(name_of).collect());
         arguments.extend_from_slice(&self.options);
         arguments.extend(self.budget.map(|states| format!("--budget={states}")));
         arguments

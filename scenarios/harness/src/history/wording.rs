@@ -1,5 +1,5 @@
 //! The texts of the failures of a history's check. Failure ids and stored findings depend on them, so each front end
-//! keeps its own wording.
+//! (the `Producer` of the rules) keeps its own wording.
 
 use stormglass_checker::workloads::Kind;
 
@@ -11,13 +11,13 @@ const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write";
 impl CheckRules {
     /// Returns the check's display name, such as "the history (register, linearizable)".
     pub fn title(&self) -> String {
-        let subject = self.checker.map_or_else(|| "model program".to_owned(), BuiltIn::name);
-        match (&self.own_claim, self.own_workload()) {
-            (Some(claim), _) => format!("the history ({claim})"),
+        let checker = self.checker.map_or_else(|| "model program".to_owned(), BuiltIn::name);
+        match &self.own_claim {
+            Some(claim) => format!("the history ({claim})"),
             // The name is a key in released JSON results.
-            _ if self.has_typed_format => "the history (linearizable)".to_owned(),
-            (_, Some(_)) => format!("the history ({subject})"),
-            _ => format!("the history ({subject}, {})", self.level.name()),
+            None if self.has_typed_format => "the history (linearizable)".to_owned(),
+            None if self.own_workload().is_some() => format!("the history ({checker})"),
+            None => format!("the history ({checker}, {})", self.level.name()),
         }
     }
 
@@ -25,7 +25,7 @@ impl CheckRules {
     fn claimed_workload(&self) -> Option<String> {
         let is_named = self.own_workload().is_some()
             || self.producer == Producer::Maelstrom && self.level.isolation().is_none();
-        self.checker.filter(|_| is_named).map(BuiltIn::name)
+        if is_named { self.checker.map(BuiltIn::name) } else { None }
     }
 
     fn claim(&self) -> String {
@@ -47,26 +47,24 @@ impl CheckRules {
         self.level == Level::Linearizable && self.claimed_workload().is_none()
     }
 
-    /// Returns the name of the check, as a violation states it.
-    fn oracle(&self) -> &'static str {
-        if self.producer == Producer::Maelstrom {
-            ViolationKind::Claim.name()
-        } else {
-            ViolationKind::History.name()
-        }
+    fn violation(&self, claim: impl Into<String>, witness: impl Into<String>) -> Violation {
+        let kind =
+            if self.producer == Producer::Maelstrom { ViolationKind::Claim } else { ViolationKind::History };
+        Violation::new(kind.name(), claim, witness)
     }
 
     pub(crate) fn violated(&self, explanation: &str) -> Failure {
+        if self.claims_linearizability() {
+            let violation = Violation::new(ViolationKind::Linearizable.name(), self.claim(), explanation);
+            return Failure::new(Verdict::Safety, violation);
+        }
         let headline = match (self.producer, self.claimed_workload()) {
-            _ if self.claims_linearizability() => String::new(),
             (Producer::RustTest | Producer::File, _) => String::new(),
             (_, Some(workload)) => format!("the history violates {workload}\n"),
             (Producer::Maelstrom, None) => format!("the history violates {}\n", self.level.name()),
             (Producer::StoryFile, None) => format!("the history is not {}\n", self.level.adjective()),
         };
-        let oracle =
-            if self.claims_linearizability() { ViolationKind::Linearizable.name() } else { self.oracle() };
-        Failure::new(Verdict::Safety, Violation::new(oracle, self.claim(), headline + explanation))
+        Failure::new(Verdict::Safety, self.violation(self.claim(), headline + explanation))
     }
 
     pub(crate) fn undecided(&self, why: &str) -> Failure {
@@ -75,25 +73,21 @@ impl CheckRules {
             Producer::RustTest if self.claims_linearizability() => {
                 Violation::new(ViolationKind::Linearizable.name(), "the checker reaches a verdict", why)
             }
-            Producer::RustTest | Producer::File => Violation::new(self.oracle(), self.claim(), why),
-            Producer::StoryFile => Violation::new(
-                self.oracle(),
-                self.claim(),
-                format!("the check of the history has no verdict\n{why}"),
-            ),
+            Producer::RustTest | Producer::File => self.violation(self.claim(), why),
+            Producer::StoryFile => {
+                self.violation(self.claim(), format!("the check of the history has no verdict\n{why}"))
+            }
         };
         Failure::new(Verdict::Undecided, violation)
     }
 
     /// Returns the failure for an operation that the checker cannot read.
     pub(crate) fn malformed(&self, why: String) -> Failure {
-        match self.producer {
-            Producer::Maelstrom => Failure::new(
-                Verdict::Safety,
-                Violation::new(self.oracle(), "a reply has the form that its request asks for", why),
-            ),
-            _ => Failure::new(Verdict::Broken, Violation::new(self.oracle(), self.claim(), why)),
+        if self.producer == Producer::Maelstrom {
+            let claim = "a reply has the form that its request asks for";
+            return Failure::new(Verdict::Safety, self.violation(claim, why));
         }
+        Failure::new(Verdict::Broken, self.violation(self.claim(), why))
     }
 
     /// Returns the failure of final reads that lack acknowledged writes.
@@ -112,6 +106,6 @@ impl CheckRules {
                 "{headline}\n{kind}: {sentence}\nif {condition}, add allow = [\"{kind}\"] to [check]; if it needs more time, raise `recovery`"
             ),
         };
-        Failure::new(Verdict::Safety, Violation::new(self.oracle(), READ_BACK_CLAIM, witness))
+        Failure::new(Verdict::Safety, self.violation(READ_BACK_CLAIM, witness))
     }
 }

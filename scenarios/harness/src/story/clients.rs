@@ -1,5 +1,4 @@
-//! The methods of [`Stage`] with which a story starts clients and waits for them. `context/clients/mod.rs` keeps their
-//! state.
+//! The methods of [`Stage`] with which a story starts clients and waits for them. `context/clients/` has their state.
 
 use std::fmt;
 use std::rc::Rc;
@@ -17,11 +16,11 @@ use crate::weather::conditions::{Condition, Dimension};
 /// operations overlap, and long ones keep a client active until after the storm.
 const LONGEST_PAUSE: std::ops::Range<f64> = 10.0..2000.0;
 
-/// The longest time between two steps in lockstep.
-const MAX_INTERVAL: Duration = Duration::from_secs(2);
+/// The longest time between two steps under the load *lockstep*, in which all clients begin each step together.
+const MAX_LOCKSTEP_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The factor by which a dense load shortens pauses.
-const DENSE: u32 = 200;
+const DENSE_LOAD_SPEEDUP: u32 = 200;
 
 /// A client that [`Stage::clients`] has started.
 pub struct Client {
@@ -59,21 +58,23 @@ impl Client {
     /// In edition 3, the seed's conditions decide: all clients may begin each step together, hardly pause, or stay
     /// idle for many seconds.
     pub async fn next_step(&mut self) -> Option<Step> {
-        let (step, context) = (self.steps.next()?, self.stage.context());
+        let step = self.steps.next()?;
+        let context = self.stage.context();
         if !context.conditions.are_drawn() {
             time::sleep(step.pause).await;
             return Some(step);
         }
+        // A storm may have idle periods, in which all clients rest. The clock of the pauses stands still meanwhile.
         let idle = context.faults.idle_periods();
         let now = || idle.busy_time(self.stage.world());
         let due = match context.conditions.draw(Dimension::Load, ConditionInputs::default()) {
             Condition::Lockstep => self.lockstep_time(&step),
-            Condition::DenseLoad => now() + step.pause / DENSE,
+            Condition::DenseLoad => now() + step.pause / DENSE_LOAD_SPEEDUP,
             _ => now() + step.pause,
         };
         loop {
             let pause = due.saturating_sub(now());
-            context.clients.note_pause(pause);
+            context.clients.note_client_pause(pause);
             time::sleep(pause).await;
             idle.await_end().await;
             if now() >= due {
@@ -85,7 +86,7 @@ impl Client {
     /// Returns when all clients begin this step. The steps are spread over the storm, and a late client catches up.
     fn lockstep_time(&self, step: &Step) -> Duration {
         let storm = self.stage.context().faults.storm_length().unwrap_or(DEFAULT_STORM);
-        let interval = storm.div_f64(self.step_count as f64).min(MAX_INTERVAL);
+        let interval = storm.div_f64(self.step_count as f64).min(MAX_LOCKSTEP_INTERVAL);
         self.began + interval.mul_f64(step.number as f64 + 1.0)
     }
 }
@@ -103,8 +104,7 @@ impl Step {
 }
 
 impl Stage {
-    /// Starts a client: a new node on which `work` runs once. [`clients_finish`](Stage::clients_finish) waits
-    /// for it.
+    /// Starts a client: a new node on which `work` runs once. [`clients_finish`](Stage::clients_finish) waits for it.
     #[track_caller]
     pub fn client(&self, name: &str, work: impl Future<Output = ()> + 'static) -> NodeId {
         self.context.clients.start(name, Box::pin(work))
@@ -117,9 +117,9 @@ impl Stage {
         self.context.clients.await_all(within).await;
     }
 
-    /// Waits until `condition` holds; after `within` the run is a liveness violation whose witness is what
-    /// `describe` returns. The timeout counts only under a fair schedule: an unfair one is replaced first,
-    /// and the timeout restarts.
+    /// Waits until `condition` holds. After `within`, the run is a liveness violation, whose witness `describe`
+    /// returns. The timeout counts only under a fair schedule: an unfair one is replaced first, and the timeout
+    /// restarts.
     pub async fn converges(
         &self,
         within: Duration,
@@ -127,8 +127,8 @@ impl Stage {
         condition: impl Fn() -> bool,
         describe: impl Fn() -> String,
     ) {
-        // The last argument lists the processes that are stuck, of which none are known here.
-        self.context.clients.wait_until(within, claim, &condition, &describe, &Vec::new).await;
+        let no_stuck_processes = Vec::new;
+        self.context.clients.wait_until(within, claim, &condition, &describe, &no_stuck_processes).await;
     }
 
     /// Registers a function that gets a client's name and describes what that client is waiting for. The description
@@ -137,11 +137,10 @@ impl Stage {
         self.context.clients.describe_wait(describe);
     }
 
-    /// Declares that a client or a background process is not meant to finish, so the story does not
-    /// wait for it. In edition 2, a story that has only such clients continues after its storm until
-    /// one of them gets an answer.
+    /// Declares that a client or a background process is not meant to finish, so the story does not wait for it. In
+    /// edition 2, a story that has only such clients continues after its storm until one of them gets an answer.
     pub fn runs_indefinitely(&self, node: NodeId) {
-        self.context.clients.runs_indefinitely(node);
+        self.context.clients.mark_indefinite(node);
     }
 
     /// Declares that a node may exit or return an error, because the story restarts it or checks its
@@ -173,11 +172,13 @@ impl Stage {
         let work = Rc::new(work);
         let mut nodes = Vec::new();
         for _ in 0..count {
-            let (client, work) = (self.next_client(steps), work.clone());
-            let name = client.as_ref().map_or_else(Clone::clone, |client| client.name.clone());
+            let name = self.context.clients.free_client_name();
+            let is_kept = RandomStream::Clients.open(self.world()).happens();
+            let client = is_kept.then(|| self.draw_client(&name, steps));
+            let work = work.clone();
             // Create the node even if `shrink` has removed its client, so other nodes keep their addresses and faults.
             nodes.push(self.client(&name, async move {
-                if let Ok(client) = client {
+                if let Some(client) = client {
                     work(client).await;
                 }
             }));
@@ -186,12 +187,8 @@ impl Stage {
         nodes
     }
 
-    /// Returns a new client, or only its name if `shrink` has removed it.
-    fn next_client(&self, steps: u64) -> Result<Client, String> {
-        let name = self.context.clients.free_client_name();
-        if !RandomStream::Clients.open(self.world()).happens() {
-            return Err(name);
-        }
+    /// Draws the pauses of a client, and the steps that `shrink` has left it.
+    fn draw_client(&self, name: &str, steps: u64) -> Client {
         let pauses = self.world().stream(&format!("pauses/{name}"));
         let longest = pauses.log_uniform(LONGEST_PAUSE.start, LONGEST_PAUSE.end) as u64;
         let step = |number| Step {
@@ -199,8 +196,8 @@ impl Stage {
             unique: format!("{name}.{number}"),
             pause: Duration::from_millis(pauses.below(longest)),
         };
-        let kept: Vec<Step> = self.each(&name, (0..steps).map(step)).collect();
+        let kept: Vec<Step> = self.each(name, (0..steps).map(step)).collect();
         let began = self.context.faults.busy_time();
-        Ok(Client { stage: self.clone(), name, steps: kept.into_iter(), step_count: steps, began })
+        Client { stage: self.clone(), name: name.into(), steps: kept.into_iter(), step_count: steps, began }
     }
 }

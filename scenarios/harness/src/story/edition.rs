@@ -1,4 +1,5 @@
-//! The settings of a Rust story that say how strictly its programs are checked.
+//! The settings of a Rust story that say how strictly its programs are checked. Most follow from its *edition*, a
+//! frozen set of defaults that `support/versions.rs` lists.
 
 use stormglass_sim::Sim;
 use stormglass_sim::fs::FileSystem;
@@ -18,13 +19,14 @@ pub(crate) struct StoryRules {
 impl StoryRules {
     /// Returns whether the harness waits for native nodes and records their state. This is off for
     /// a plain `Story` in edition 1, which manages its own nodes and would only be slowed down.
-    pub(crate) fn covers_native_nodes(&self) -> bool {
+    pub(crate) fn tracks_native_nodes(&self) -> bool {
         self.is_test || self.edition.awaits_programs
     }
 
     pub(crate) fn configure(&self, sim: &mut Sim) {
-        // The first argument says whether a panic fails the run even if the program catches it.
-        sim.watch_panics(self.edition.fails_on_errors, self.supervised_panics.clone());
+        let caught_panics_fail = self.edition.fails_on_errors;
+        sim.watch_panics(caught_panics_fail, self.supervised_panics.clone());
+        // These faults include disk errors, after which a program may give up.
         if self.edition.has_all_faults {
             sim.excuse_panics_after_disk_errors();
         }

@@ -14,8 +14,8 @@ impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
     /// running. In edition 2, and for executables, most seeds also inject faults at the servers' events.
     pub async fn storm(&self, weather: Weather, servers: &[NodeId], clients: &[NodeId]) {
-        // The empty list means that no servers are dependencies, on which faults would concentrate.
-        self.context.faults.storm_of_application(weather, servers, clients, &[]).await;
+        let dependencies = [];
+        self.context.faults.storm_of_application(weather, servers, clients, &dependencies).await;
     }
 
     /// Runs a storm of exactly these faults, as a regression test does. It ends with the last of them.

@@ -40,7 +40,7 @@ struct HistoryState<M: Model> {
     recorder: Recorder<Operation<M::Input, M::Output>>,
     /// Whether a read was answered after a fault, or after a storm.
     has_read_after_fault: bool,
-    /// The maximum number of states that the checker may explore, if a cluster test has set it.
+    /// The maximum number of states that the checker may explore, if a cluster test has set op.
     budget: Option<u64>,
 }
 
@@ -72,7 +72,7 @@ impl<M: Model> History<M> {
     }
 
     pub(crate) fn set_budget(&self, states: Option<u64>) {
-        self.with(|shared| shared.budget = states);
+        self.with(|state| state.budget = states);
     }
 
     /// Calls `f` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
@@ -81,71 +81,49 @@ impl<M: Model> History<M> {
     }
 
     pub(crate) fn with_model<R>(&self, f: impl FnOnce(&M) -> R) -> R {
-        self.with(|shared| f(&shared.model))
+        self.with(|state| f(&state.model))
     }
 
     /// Records that a client, by the name of its node, calls `input` now.
     pub fn call(&self, client: &str, input: M::Input) -> Call {
-        self.with(|shared| {
-            let number = shared.recorder.number(client);
-            World::of_this_thread().client_event(
-                number,
-                "call",
-                &shared.model.describe(&input, None).to_string(),
-            );
-            let at = shared.timestamp();
-            shared.recorder.operations.push(Operation::pending(number, input, at));
-            Call(shared.recorder.operations.len() - 1)
+        self.with(|state| {
+            let number = state.recorder.number(client);
+            let description = state.model.describe(&input, None).to_string();
+            World::of_this_thread().client_event(number, "call", &description);
+            let at = state.timestamp();
+            state.recorder.operations.push(Operation::pending(number, input, at));
+            Call(state.recorder.operations.len() - 1)
         })
     }
 
     /// Records the answer. A call without an answer may take effect at any time after the call, or never.
     pub fn returned(&self, call: Call, output: M::Output) {
-        self.with(|shared| {
-            let at = shared.timestamp();
-            let operation = &mut shared.recorder.operations[call.0];
-            let description = shared.model.describe(&operation.input, Some(&output)).to_string();
-            World::of_this_thread().client_event(operation.client, "return", &description);
-            shared.has_read_after_fault = shared.has_read_after_fault
-                || World::of_this_thread().activity(|it| it.phase == Phase::Calm || it.has_injected_fault())
-                    && !is_blind_write(&shared.model.role(&operation.input, Some(&output)));
+        self.with(|state| {
+            let at = state.timestamp();
+            let operation = &mut state.recorder.operations[call.0];
+            let description = state.model.describe(&operation.input, Some(&output)).to_string();
+            let world = World::of_this_thread();
+            world.client_event(operation.client, "return", &description);
+            if !state.has_read_after_fault
+                && world.activity(|run| run.phase == Phase::Calm || run.has_injected_fault())
+            {
+                state.has_read_after_fault =
+                    !is_blind_write(&state.model.role(&operation.input, Some(&output)));
+            }
             operation.returned = Some(checker::Returned { at, output });
         });
-    }
-
-    /// Returns the checker's number for a client.
-    #[doc(hidden)]
-    pub fn number(&self, client: &str) -> u64 {
-        self.with(|shared| shared.recorder.number(client))
-    }
-
-    /// Replaces the input of a call, if only its answer shows which operation it was.
-    #[doc(hidden)]
-    pub fn revise(&self, call: &Call, input: M::Input) {
-        self.with(|shared| shared.recorder.operations[call.0].input = input);
-    }
-
-    /// Returns the present time of the history, for [`backdate`](History::backdate).
-    #[doc(hidden)]
-    pub fn timestamp(&self) -> u64 {
-        self.with(HistoryState::timestamp)
-    }
-
-    /// Moves a call that was recorded late to an earlier time.
-    #[doc(hidden)]
-    pub fn backdate(&self, call: &Call, to: u64) {
-        self.with(|shared| shared.recorder.operations[call.0].call = to);
     }
 
     /// Records that a call has certainly had no effect.
     #[doc(hidden)]
     pub fn withdraw(&self, call: Call) {
-        self.with(|shared| {
-            let Operation { client, input, .. } = &shared.recorder.operations[call.0];
-            count_operation(*client, "fail");
-            trace::operation(*client, 0, "fail", &shared.model.describe(input, None).to_string());
+        self.with(|state| {
+            let operation = &mut state.recorder.operations[call.0];
+            count_operation(operation.client, "fail");
+            let description = state.model.describe(&operation.input, None).to_string();
+            trace::operation(operation.client, 0, "fail", &description);
+            operation.call = WITHDRAWN;
         });
-        self.backdate(&call, WITHDRAWN);
     }
 
     /// Runs an operation and records call and answer. `None` means that the outcome is unknown.
@@ -165,7 +143,7 @@ impl<M: Model> History<M> {
 
     /// Returns the number of operations that were answered.
     pub fn answered(&self) -> usize {
-        self.with(|shared| shared.recorder.operations.iter().filter(|op| op.returned.is_some()).count())
+        self.with(|state| state.recorder.operations.iter().filter(|op| op.returned.is_some()).count())
     }
 
     /// Summarizes the answered operations as evidence, without distinguishing the phases of the run.
@@ -200,22 +178,24 @@ impl<M: Model> History<M> {
         self.with(|HistoryState { model, recorder, .. }| {
             let outage = |of_reads: bool| {
                 let operations =
-                    || recorder.operations.iter().filter(|it| model.read_only(&it.input, None) == of_reads);
-                let is_answered = operations().filter_map(|it| it.returned.as_ref()).any(|it| it.at >= start);
-                let last_call = operations().map(|it| it.call).filter(|at| *at != WITHDRAWN).max()?;
-                last_call.checked_sub(start).filter(|_| !is_answered).map(Duration::from_nanos)
+                    || recorder.operations.iter().filter(|op| model.read_only(&op.input, None) == of_reads);
+                if operations().any(|op| op.returned_at() >= Some(start)) {
+                    return None;
+                }
+                let last_call = operations().map(|op| op.call).filter(|at| *at != WITHDRAWN).max()?;
+                last_call.checked_sub(start).map(Duration::from_nanos)
             };
-            // The longer outage, of reads or of writes.
-            outage(true).max(outage(false))
+            let [of_reads, of_writes] = [true, false].map(outage);
+            of_reads.max(of_writes)
         })
     }
 
     pub(crate) fn has_read_after_fault(&self) -> bool {
-        self.with(|shared| shared.has_read_after_fault)
+        self.with(|state| state.has_read_after_fault)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.with(|shared| shared.recorder.operations.is_empty())
+        self.with(|state| state.recorder.operations.is_empty())
     }
 
     /// Checks whether the history is linearizable, and if not, passes the contradicting operations to `keep`. Reads
@@ -225,13 +205,15 @@ impl<M: Model> History<M> {
             recorder.operations.retain(|op| op.call != WITHDRAWN);
             let budget = states.map_or_else(Budget::default, |states| Budget { states, ..Budget::default() });
             let mut decision = linearizability(model, &recorder.operations, &recorder.clients, budget);
-            if let (CheckVerdict::Undecided(why), Some(_)) = (&mut decision.conclusion, states) {
+            if states.is_some()
+                && let CheckVerdict::Undecided(why) = &mut decision.conclusion
+            {
                 why.push_str(BUDGET_ADVICE);
             }
             decision
         });
         if let CheckVerdict::Violated(witness) = &decision.conclusion {
-            keep(Dispute::new(&decision.entries, decision.contradiction.clone().described_by(witness)));
+            keep(Dispute::new(&decision.entries, decision.contradiction.clone().with_headline_of(witness)));
         }
         decision.failures(&CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from)
     }
@@ -247,14 +229,14 @@ impl<M: Model> History<M> {
 
     /// Describes the operation that `client` is waiting for, if there is one.
     pub(crate) fn describe_wait(&self, client: &str) -> Option<String> {
-        self.with(|shared| {
-            let number = shared.recorder.clients.find(client)?;
-            let waiting = shared.recorder.operations.iter().rfind(|op| op.client == number)?;
+        self.with(|state| {
+            let number = state.recorder.clients.find(client)?;
+            let waiting = state.recorder.operations.iter().rfind(|op| op.client == number)?;
             if waiting.returned.is_some() || waiting.call == WITHDRAWN {
                 return None;
             }
             let waited = nanos(World::of_this_thread().now()).saturating_sub(waiting.call);
-            let operation = shared.model.describe(&waiting.input, None);
+            let operation = state.model.describe(&waiting.input, None);
             Some(format!("{client} has waited {} for its {operation}", span(Duration::from_nanos(waited))))
         })
     }
@@ -332,13 +314,8 @@ mod tests {
             Operation::completed(0, Input::Add { key: "x".into(), value: value.into() }, 0, Output::Done, 1)
         };
         let read = |seen: &str, at| {
-            Operation::completed(
-                1,
-                Input::Read { key: "x".into() },
-                at,
-                Output::Elements([seen.into()].into()),
-                at,
-            )
+            let elements = Output::Elements([seen.into()].into());
+            Operation::completed(1, Input::Read { key: "x".into() }, at, elements, at)
         };
         let history = [add("a"), add("b"), add("c"), read("a", 2), read("b", 3)];
         assert_eq!([4, 5].map(|length| checker::lost_writes(&Set, &history[..length], 3)), [2, 1]);

@@ -64,20 +64,20 @@ impl<T: ReadResult, E> ReadResult for Result<T, E> {
 impl History<Kv> {
     /// Records a put: `history.put("x", "1", client.put("x", "1")).await`.
     pub async fn put<R: WriteResult>(&self, key: &str, value: &str, operation: impl Future<Output = R>) -> R {
-        self.of_node(Input::put(key, value), operation, done).await
+        self.record_for_node(Input::put(key, value), operation, done).await
     }
 
     /// Records a delete.
     pub async fn delete<R: WriteResult>(&self, key: &str, operation: impl Future<Output = R>) -> R {
-        self.of_node(Input::delete(key), operation, done).await
+        self.record_for_node(Input::delete(key), operation, done).await
     }
 
     /// Records a get: `history.get("x", client.get("x")).await`.
     pub async fn get<R: ReadResult>(&self, key: &str, operation: impl Future<Output = R>) -> R {
-        self.of_node(Input::get(key), operation, R::output).await
+        self.record_for_node(Input::get(key), operation, R::output).await
     }
 
-    async fn of_node<R>(
+    async fn record_for_node<R>(
         &self,
         input: Input,
         operation: impl Future<Output = R>,

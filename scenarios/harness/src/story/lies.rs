@@ -20,10 +20,10 @@ use crate::Stage;
 use crate::support::RandomStream;
 
 /// The number of earlier messages that a Byzantine node can replay.
-const KEPT: usize = 50;
+const MAX_REPLAYABLE: usize = 50;
 
 /// The exclusive upper bound of the random number that selects the kind of a lie and its details.
-const WAYS: u64 = 1 << 20;
+const LIE_NUMBERS: u64 = 1 << 20;
 
 /// What a Byzantine node does with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,18 +56,18 @@ struct LiePlan {
 impl Lies {
     /// Draws which `count` of these nodes lie, and how often they lie to whom. The nodes need not exist yet.
     pub fn draw(stage: &Stage, nodes: &[String], count: usize) -> Lies {
-        Lies::drawn(stage, nodes, count, LiePolicy::draw)
+        Lies::with_policies(stage, nodes, count, LiePolicy::draw)
     }
 
     /// Like [`draw`](Lies::draw), for nodes that falsify messages, but never withhold or replay any.
     pub fn draw_false(stage: &Stage, nodes: &[String], count: usize) -> Lies {
-        Lies::drawn(stage, nodes, count, |stream| LiePolicy {
+        Lies::with_policies(stage, nodes, count, |stream| LiePolicy {
             lies: vec![Lie::Falsify],
             ..LiePolicy::draw(stream)
         })
     }
 
-    fn drawn(stage: &Stage, nodes: &[String], count: usize, draw: fn(Stream) -> LiePolicy) -> Lies {
+    fn with_policies(stage: &Stage, nodes: &[String], count: usize, draw: fn(Stream) -> LiePolicy) -> Lies {
         let stream = |name: &str| stage.world().stream(&RandomStream::Weather(name).to_string());
         let mut liars = nodes.to_vec();
         stream("lies").shuffle(&mut liars);
@@ -100,12 +100,8 @@ impl Lies {
         node: &str,
         falsify: impl Fn(&str, &M, u64) -> Option<(M, String)> + 'static,
     ) -> Liar<M> {
-        Liar {
-            lies: self.clone(),
-            node: node.to_owned(),
-            sent: RefCell::default(),
-            falsify: Box::new(falsify),
-        }
+        let falsify = Box::new(falsify);
+        Liar { lies: self.clone(), node: node.to_owned(), sent: RefCell::default(), falsify }
     }
 }
 
@@ -139,20 +135,10 @@ type Falsify<M> = Box<dyn Fn(&str, &M, u64) -> Option<(M, String)>>;
 impl<M: Clone + fmt::Display> Liar<M> {
     /// Returns what the node sends to a receiver in place of this message.
     pub fn send(&self, to: &str, message: M) -> Vec<M> {
-        let LiePlan { stage, liars, policies, others } = &*self.lies.0;
-        let policy = policies.get(to).unwrap_or(others);
-        let stream = RandomStream::Lie { from: &self.node, to }.to_string();
-        let drawn = if policy.rate == Ratio::ZERO || liars.iter().any(|liar| liar == to) {
-            None
-        } else {
-            stage.world().stream(&stream).rarely_below(policy.rate, WAYS)
-        };
-        let kinds = policy.lies.len() as u64;
-        // One number decides both: its remainder selects the kind of lie, and its quotient the details.
-        let lie = drawn
-            .and_then(|drawn| self.lie(policy.lies[(drawn % kinds) as usize], drawn / kinds, to, &message));
+        let stage = &self.lies.0.stage;
+        let lie = self.draw_lie(to).and_then(|(lie, details)| self.tell(lie, details, to, &message));
         let mut sent = self.sent.borrow_mut();
-        if sent.len() == KEPT {
+        if sent.len() == MAX_REPLAYABLE {
             sent.pop_front();
         }
         sent.push_back(message.clone());
@@ -165,17 +151,30 @@ impl<M: Clone + fmt::Display> Liar<M> {
         messages
     }
 
+    /// Draws whether the next message to this receiver is a lie. Returns its kind, and a number for its details.
+    fn draw_lie(&self, to: &str) -> Option<(Lie, u64)> {
+        let plan = &self.lies.0;
+        let policy = plan.policies.get(to).unwrap_or(&plan.others);
+        if policy.rate == Ratio::ZERO || self.lies.is_liar(to) {
+            return None;
+        }
+        let stream = plan.stage.world().stream(&RandomStream::Lie { from: &self.node, to }.to_string());
+        let number = stream.rarely_below(policy.rate, LIE_NUMBERS)?;
+        let kinds = policy.lies.len() as u64;
+        Some((policy.lies[(number % kinds) as usize], number / kinds))
+    }
+
     /// Returns the replacement of a message with its description; `None` if this kind of lie does not apply.
-    fn lie(&self, lie: Lie, way: u64, to: &str, message: &M) -> Option<(Vec<M>, String)> {
+    fn tell(&self, lie: Lie, details: u64, to: &str, message: &M) -> Option<(Vec<M>, String)> {
         match lie {
             Lie::Withhold => Some((Vec::new(), format!("keeps back {message}"))),
             Lie::Repeat => {
                 let sent = self.sent.borrow();
-                let earlier = sent.get((way % (sent.len() as u64).max(1)) as usize)?.clone();
+                let earlier = sent.get((details % (sent.len() as u64).max(1)) as usize)?.clone();
                 let text = format!("repeats {earlier}");
                 Some((vec![message.clone(), earlier], text))
             }
-            Lie::Falsify => (self.falsify)(to, message, way).map(|(message, text)| (vec![message], text)),
+            Lie::Falsify => (self.falsify)(to, message, details).map(|(message, text)| (vec![message], text)),
         }
     }
 }

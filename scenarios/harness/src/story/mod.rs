@@ -29,8 +29,7 @@ type StoryFn = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
 
 /// A test scenario: a claim about a system, and the function that tests it.
 ///
-/// The function runs once per seed, each time in a new world. It makes all random decisions with the streams
-/// of that world.
+/// The function runs once per seed, in a new world, with whose streams it makes all random decisions.
 #[derive(Clone)]
 pub struct Story {
     name: &'static str,
@@ -47,6 +46,7 @@ pub struct Story {
     pub is_main: bool,
     min_seeds: u64,
     limit: Option<Duration>,
+    /// Whether it runs only under schedules that delay no task or message for long.
     requires_fair_schedule: bool,
     /// The schedule that the story's test has fixed. Without one, each seed chooses its schedule.
     pub(crate) own_schedule: Option<Schedule>,
@@ -56,14 +56,13 @@ pub struct Story {
     threads: ThreadPolicy,
     /// The maximum CPU time for a run, unless `--cpu-limit` overrides it.
     pub(crate) timeout: Option<Duration>,
-    /// How seeds are grouped to share a startup phase, or `None` if the story's runs cannot
-    /// continue from a snapshot.
+    /// Which seeds share a boot snapshot, if the story's runs can continue from one.
     pub(crate) starts: Option<SharedStarts>,
     /// Whether runs must first learn from a rehearsal how many servers answer clients.
     pub(crate) needs_role_counts: bool,
-    /// Whether a seed may inject faults into the start, and must then boot by itself.
+    /// Whether a seed may inject faults while the servers boot, and then cannot use a boot snapshot.
     pub(crate) allows_early_faults: bool,
-    profile: StoryKind,
+    kind: StoryKind,
     pub(crate) rules: StoryRules,
     /// The Rust path of the story's function.
     pub(crate) function_path: &'static str,
@@ -122,7 +121,7 @@ impl Story {
             starts: None,
             needs_role_counts: false,
             allows_early_faults: false,
-            profile: StoryKind::Linked,
+            kind: StoryKind::Linked,
             rules: StoryRules::default(),
             function_path,
             run,
@@ -135,8 +134,7 @@ impl Story {
         self
     }
 
-    /// Adds harmless variants of the system that this story must not report: they show that its claims are
-    /// not too strong.
+    /// Adds harmless variants of the system. The story must not report them, or its claims are too strong.
     pub fn tolerates(mut self, variants: impl IntoIterator<Item = &'static str>) -> Story {
         self.tolerates.extend(variants);
         self
@@ -149,8 +147,7 @@ impl Story {
         self
     }
 
-    /// Adds an event that must occur at least once in a campaign; otherwise the campaign warns that the story
-    /// tests little.
+    /// Adds an event that must occur in some run of a campaign, which otherwise warns that the story tests little.
     pub fn sometimes(mut self, event: &'static str) -> Story {
         self.sometimes.push(event);
         self
@@ -163,8 +160,7 @@ impl Story {
         self
     }
 
-    /// Sets the virtual time after which a run that has not ended is a liveness violation. The default is 10
-    /// minutes.
+    /// Sets the virtual time after which a run that has not ended is a liveness violation. The default is 10 minutes.
     pub fn limit(mut self, limit: Duration) -> Story {
         self.limit = Some(limit);
         self
@@ -188,13 +184,11 @@ impl Story {
         Story { starts: Some(starts), ..self }
     }
 
-    /// Says whether its runs learn from the rehearsal how many servers answer clients.
     #[doc(hidden)]
     pub fn needs_role_counts(self, needs_role_counts: bool) -> Story {
         Story { needs_role_counts, ..self }
     }
 
-    /// Sets whether a seed may inject faults into the start that it would otherwise share.
     #[doc(hidden)]
     pub fn allows_early_faults(self, allows_early_faults: bool) -> Story {
         Story { allows_early_faults, ..self }
@@ -262,27 +256,22 @@ impl Story {
 
     /// Sets the kind of story, such as a story file or a `stormglass exec` command.
     #[doc(hidden)]
-    pub fn with_profile(self, profile: StoryKind) -> Story {
-        Story { profile, ..self }
+    pub fn with_profile(self, kind: StoryKind) -> Story {
+        Story { kind, ..self }
     }
 
     pub(crate) fn profile(&self) -> StoryKind {
-        self.profile
+        self.kind
     }
 
-    /// Returns the value set by [`min_seeds`](Story::min_seeds).
     pub(crate) fn seeds_needed(&self) -> u64 {
         self.min_seeds
     }
 
     /// Returns the schedule under which the story runs if this one is asked for.
     pub(crate) fn schedule(&self, requested: Schedule) -> Schedule {
-        match requested {
-            // These two schedules are fair.
-            Schedule::Fifo | Schedule::Random => requested,
-            _ if self.requires_fair_schedule => Schedule::default(),
-            _ => requested,
-        }
+        let is_fair = matches!(requested, Schedule::Fifo | Schedule::Random);
+        if self.requires_fair_schedule && !is_fair { Schedule::default() } else { requested }
     }
 
     pub(crate) fn threads(&self) -> ThreadPolicy {
@@ -299,14 +288,14 @@ impl Story {
         self.limit.unwrap_or(Duration::from_secs(seconds))
     }
 
+    /// Calls the story's function, and then waits for the clients that it has left running.
     pub(crate) fn run(&self, stage: Stage) -> LocalBoxFuture<'static, ()> {
         if !self.has_stalls {
             // This also switches off the stalls of preempted threads.
             stage.use_fair_schedule();
         }
         let function = (self.run)(stage.clone());
-        // A plain story of edition 1 ends with its function. Any other then waits for its clients.
-        if !self.rules.covers_native_nodes() {
+        if !self.rules.tracks_native_nodes() {
             return function;
         }
         let limit = self.time_limit();
@@ -340,9 +329,7 @@ impl Story {
 
 impl fmt::Debug for Story {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Story")
-            .field("name", &self.name)
-            .field("catches", &self.catches)
-            .finish_non_exhaustive()
+        let Story { name, catches, .. } = self;
+        f.debug_struct("Story").field("name", name).field("catches", catches).finish_non_exhaustive()
     }
 }

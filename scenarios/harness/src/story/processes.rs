@@ -1,4 +1,4 @@
-//! Lets a front end record process starts, exits and other evidence for the run's verdict.
+//! Lets a front end record the starts and exits of its processes, from which the run's verdict is computed.
 
 use stormglass_sim::NodeId;
 
@@ -25,14 +25,13 @@ impl ProcessLog {
     /// Records that the process runs on this node now. Call it at each start, and again before the
     /// story returns, to bring its uptime up to date.
     pub fn runs_on(&self, node: NodeId) {
-        self.change(|process| process.node = Some(node));
-        self.observe();
+        self.with_record(|process| process.node = Some(node));
+        self.refresh();
     }
 
-    /// Records that the process passed its readiness test since it last started, which marks it as
-    /// a server.
+    /// Records that the process passed its readiness test since it last started, which marks it as a server.
     pub fn became_ready(&self) {
-        self.change(|process| {
+        self.with_record(|process| {
             if let Some(start) = process.starts.last_mut() {
                 start.was_ready = true;
             }
@@ -44,7 +43,7 @@ impl ProcessLog {
 
     /// Records that the running process accepted a connection or passed a readiness command.
     pub fn passed_probe(&self) {
-        self.change(|process| {
+        self.with_record(|process| {
             if let Some(start) = process.starts.last_mut() {
                 start.was_probed = true;
             }
@@ -53,26 +52,28 @@ impl ProcessLog {
 
     /// Records that the process has exited, and ends the run if that exit counts as a failure.
     pub fn ended(&self, end: ProcessEnd) {
-        self.observe();
+        self.refresh();
         let now = self.stage.world().now();
-        let node =
-            self.change(|process| if process.subject == ProcessKind::Node { process.node } else { None });
-        // This is false for a node that had closed its listeners before a fault stopped it.
+        // Ports and stop signals only concern the main program of a node.
+        let is_main = self.with_record(|process| process.subject == ProcessKind::Node);
+        let node = if is_main { self.node() } else { None };
+        // A node has no port if it had closed its listeners before a fault stopped it.
         let had_port = node.is_some_and(|node| !self.stage.world().was_stopped_without_port(node));
         let had_listening_peers = had_port && self.are_peers_listening();
         let ignored_stop = node.is_some_and(|node| self.stage.context.faults.take_ignored_stop(node));
-        self.change(|process| {
+        self.with_record(|process| {
             let start = process.current_start(now);
             start.end = Some(end);
             start.had_listening_peers = had_listening_peers;
             start.ignored_stop = ignored_stop;
         });
         let evidence = &self.stage.context.evidence;
-        match evidence.failures_of_last_exit(self.index) {
-            // Unlike `end_with`, `report` lets the run continue if all these failures are known.
-            Some(found) if self.change(|own| verdict::survives_last_exit(own)) => evidence.report(found),
-            Some(found) => evidence.end_with(found),
-            None => {}
+        let Some(failures) = evidence.failures_of_last_exit(self.index) else { return };
+        if self.with_record(|process| verdict::survives_last_exit(process)) {
+            // The run continues if the user has listed all these failures as known.
+            evidence.report(failures);
+        } else {
+            evidence.end_with(failures);
         }
     }
 
@@ -83,18 +84,18 @@ impl ProcessLog {
 
     /// Returns the name that the process shares with its replicas.
     pub fn role(&self) -> String {
-        self.change(|process| process.role.clone())
+        self.with_record(|process| process.role.clone())
     }
 
     /// Returns the node of the process, once that is known.
     pub fn node(&self) -> Option<NodeId> {
-        self.change(|process| process.node)
+        self.with_record(|process| process.node)
     }
 
     /// Records that a descendant of the process has failed.
     pub fn child_ended(&self, child: ChildExit) {
         let record = ChildRecord { child, at: self.stage.world().now(), prior_fault: self.prior_fault() };
-        self.change(|process| process.current_start(record.at).children.push(record));
+        self.with_record(|process| process.current_start(record.at).children.push(record));
     }
 
     /// Sets the callback that reads the running process's last error. If the process gets stuck, that error becomes
@@ -105,23 +106,19 @@ impl ProcessLog {
 
     /// Ends the run because the process should have exited and did not.
     pub fn hangs(&self, hang: Hang) {
-        self.observe();
+        self.refresh();
         self.stage.context.evidence.end_with(vec![hang.failure()]);
     }
 
+    /// Returns whether all replicas of the process accept connections.
     fn are_peers_listening(&self) -> bool {
-        let world = self.stage.world();
-        self.stage
-            .context
-            .evidence
-            .peers_of(self.index)
-            .iter()
-            .all(|peer| peer.is_some_and(|node| world.accepts_connections(node)))
+        let peers = self.stage.context.evidence.peers_of(self.index);
+        peers.iter().all(|peer| peer.is_some_and(|node| self.stage.world().accepts_connections(node)))
     }
 
     /// Returns the fault that could explain an exit now.
     fn prior_fault(&self) -> Option<PriorFault> {
-        match self.change(|process| process.node) {
+        match self.node() {
             Some(node) if self.stage.is_damaged(node) => Some(PriorFault::Damage),
             Some(node) if self.stage.world().had_disk_fault(node) => Some(PriorFault::DiskError),
             Some(node) if self.stage.context.faults.is_leaving(node) => Some(PriorFault::Removal),
@@ -130,11 +127,12 @@ impl ProcessLog {
     }
 
     /// Updates the record of the running process from the current state of the simulation.
-    fn observe(&self) {
-        let (world, node) = (self.stage.world(), self.change(|process| process.node));
+    fn refresh(&self) {
+        let world = self.stage.world();
+        let node = self.node();
         let now = world.now();
         let prior_fault = self.prior_fault();
-        self.change(|process| {
+        self.with_record(|process| {
             let is_main = process.subject == ProcessKind::Node;
             let start = process.current_start(now);
             start.lasted = now - start.at;
@@ -143,7 +141,7 @@ impl ProcessLog {
         });
     }
 
-    fn change<R>(&self, change: impl FnOnce(&mut Process) -> R) -> R {
-        self.stage.context.evidence.update_process(self.index, change)
+    fn with_record<R>(&self, access: impl FnOnce(&mut Process) -> R) -> R {
+        self.stage.context.evidence.with_process(self.index, access)
     }
 }

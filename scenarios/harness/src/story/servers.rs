@@ -47,7 +47,9 @@ impl Servers {
 
     /// Starts every server that is down.
     pub fn restart_all(&self) {
-        self.all().into_iter().for_each(|index| self.restart(index));
+        for index in self.all() {
+            self.restart(index);
+        }
     }
 
     /// Cuts the links between a server and all others, in both directions.

@@ -14,8 +14,7 @@ use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::RandomStream;
 use crate::weather::conditions::Condition;
 
-/// The handle that a story gets: the world of this run, the planted bug, and the steps, faults and checks of
-/// the story.
+/// The handle that a story gets: the world of this run, the planted bug, and the steps, faults and checks of the story.
 #[derive(Clone)]
 pub struct Stage {
     world: World,
@@ -39,8 +38,7 @@ impl Stage {
         self.world
     }
 
-    /// Returns the seed of this run, for messages. A story makes its random decisions with the streams of the
-    /// world.
+    /// Returns the seed of this run, for messages. A story makes its random decisions with the streams of the world.
     pub fn seed(&self) -> Seed {
         Seed(self.context.setup.random.get().seed)
     }
@@ -71,13 +69,12 @@ impl Stage {
     ///
     /// `for n in stage.each("c1", 0..20)`
     pub fn each<I: IntoIterator>(&self, name: &str, steps: I) -> impl Iterator<Item = I::Item> + use<I> {
-        self.enabled(RandomStream::Step(name), steps)
+        self.kept_by_shrink(RandomStream::Step(name), steps)
     }
 
-    /// Returns the number of servers: `min + extra`, except in a run that `shrink` has reduced, which has
-    /// fewer extra ones.
+    /// Returns the number of servers: `min + extra`, or fewer extra ones in a run that `shrink` has reduced.
     pub fn server_count(&self, min: u64, extra: u64) -> u64 {
-        min + self.enabled(RandomStream::Servers, 0..extra).count() as u64
+        min + self.kept_by_shrink(RandomStream::Servers, 0..extra).count() as u64
     }
 
     /// Draws one of `values` for this run, such as a snapshot threshold or the number of servers. Consecutive seeds
@@ -109,11 +106,10 @@ impl Stage {
 
     /// Checks an invariant after every step of every task. Its first violation ends the run.
     ///
-    /// `check` cannot wait. A node may hold a lock between its steps, so use `try_lock`, and skip the check if that
-    /// fails.
+    /// `check` cannot wait. A node may hold a lock between its steps, so use `try_lock`, and pass if that fails.
     #[track_caller]
     pub fn watch(&self, check: impl Fn() -> Result<(), Violation> + 'static) {
-        self.world.watch("story", self.context.evidence.recorded(check));
+        self.world.watch("story", self.context.evidence.recording_invariant(check));
     }
 
     /// Creates a history, which is checked against `model` when the run is over, however it ended.
@@ -129,20 +125,19 @@ impl Stage {
         final_from: impl FnOnce() -> Option<u64> + 'static,
     ) -> History<M> {
         let history = History::new(model);
-        let (checked, waited) = (history.clone(), history.clone());
-        let stage = self.clone();
+        let (stage, checked) = (self.clone(), history.clone());
         self.context.evidence.add_final_check(move || {
+            let evidence = &stage.context.evidence;
             stage.context.record_history(&checked);
-            let failures =
-                checked.check(final_from(), |dispute| stage.context.evidence.keep_dispute(dispute));
-            // The check counts as done only if it had an answer to examine, and reached a verdict.
-            if checked.answered() > 0 && failures.iter().all(|failure| failure.verdict != Verdict::Undecided)
-            {
-                stage.context.evidence.check_ran("the history (linearizable)");
+            let failures = checked.check(final_from(), |dispute| evidence.keep_dispute(dispute));
+            let is_decided = failures.iter().all(|failure| failure.verdict != Verdict::Undecided);
+            if is_decided && checked.answered() > 0 {
+                evidence.check_ran("the history (linearizable)");
             }
             failures
         });
-        self.describe_wait(move |client| waited.describe_wait(client));
+        let described = history.clone();
+        self.describe_wait(move |client| described.describe_wait(client));
         history
     }
 
@@ -155,8 +150,7 @@ impl Stage {
         });
     }
 
-    /// Reports that a safety claim is violated, which ends the run. The witness is a sentence that a person
-    /// can check.
+    /// Reports that a safety claim is violated, which ends the run. The witness is a sentence that a person can check.
     pub fn fail(&self, claim: &str, witness: impl Into<String>) {
         self.context.evidence.end(Verdict::Safety, Violation::new("claim", claim, witness));
     }
@@ -177,7 +171,8 @@ impl Stage {
         pending::<()>().await;
     }
 
-    fn enabled<I: IntoIterator>(
+    /// Makes one decision for each step. It is always to keep the step, unless `shrink` overrides it.
+    fn kept_by_shrink<I: IntoIterator>(
         &self,
         stream: RandomStream<'_>,
         steps: I,

@@ -1,22 +1,22 @@
-//! Groups the seeds whose runs share the same startup phase.
+//! Groups the seeds that continue from the same boot snapshot, a cluster that was started once for all of them.
 
-/// Divides seeds into groups whose runs share the same startup phase.
+/// The division of seeds among boot snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SharedStarts {
-    /// The number of seeds that share each startup phase.
+    /// The number of seeds that share each snapshot.
     pub seeds: u64,
-    /// The number of startup phases that consecutive seeds cycle through, so that even a short
-    /// campaign tests several. With 2, even seeds share one phase and odd seeds share another.
+    /// The number of snapshots that consecutive seeds cycle through, so that even a short campaign tests several. With
+    /// 2, even seeds share one and odd seeds another.
     pub interleaved: u64,
 }
 
 impl SharedStarts {
-    /// Returns the size of a block of consecutive seeds. Each block has its own startup phases.
+    /// Returns the size of a block of consecutive seeds. Each block has its own snapshots.
     pub(crate) fn block(self) -> u64 {
         self.seeds * self.interleaved
     }
 
-    /// Returns the seed that determines the shared startup phase of `seed`.
+    /// Returns the seed that boots the snapshot of `seed`.
     pub(crate) fn start_of(self, seed: u64) -> u64 {
         seed - seed % self.block() + seed % self.interleaved
     }

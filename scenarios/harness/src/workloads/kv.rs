@@ -5,7 +5,7 @@ use stormglass_checker::models::kv::{self, Kv};
 use stormglass_checker::workloads::Operation;
 use stormglass_checker::{Model, Returned};
 
-use super::codec::Codec;
+use super::codec::{Codec, UNSET, call_on_key};
 use super::generator::{Op, OpMix};
 use super::{BasicGenerator, MappedGenerator};
 use crate::history::access::{canonical, is_refusal};
@@ -29,22 +29,6 @@ pub enum KvOp {
     },
 }
 
-impl KvOp {
-    fn input(&self) -> kv::Input {
-        match self {
-            KvOp::Get { key } => kv::Input::get(key),
-            KvOp::Put { key, value } => kv::Input::put(key, value),
-        }
-    }
-
-    fn output(&self, value: Option<String>) -> kv::Output {
-        match self {
-            KvOp::Get { .. } => kv::Output::value(value.as_deref()),
-            KvOp::Put { .. } => kv::Output::Done,
-        }
-    }
-}
-
 pub(crate) fn generator() -> MappedGenerator<Op, KvOp> {
     MappedGenerator::new(BasicGenerator::new(OpMix::Registers), |op| match op {
         Op::Get { key } => KvOp::Get { key: format!("k{key}") },
@@ -58,27 +42,25 @@ pub(crate) struct KvCodec;
 impl Codec<KvOp, Option<String>> for KvCodec {
     fn request(&self, op: &KvOp) -> Operation {
         match op {
-            KvOp::Get { key } => request("get", key, Value::Nil),
-            KvOp::Put { key, value } => request("put", key, Value::Text(value.clone())),
+            KvOp::Get { key } => call_on_key("get", key, Value::Nil),
+            KvOp::Put { key, value } => call_on_key("put", key, Value::Text(value.clone())),
         }
     }
 
     fn answered(&self, op: &KvOp, reply: &Option<String>) -> Result<Operation, &'static str> {
         let found = if matches!(op, KvOp::Get { .. }) { reply.clone() } else { None };
-        // The recorder replaces the 0 with the time of the reply.
-        Ok(self.request(op).ok(0, found.map_or(Value::Nil, Value::Text)))
+        Ok(self.request(op).ok(UNSET, found.map_or(Value::Nil, Value::Text)))
     }
 
     fn describe(&self, op: &KvOp, reply: Option<&Option<String>>) -> String {
-        Kv::default().describe(&op.input(), reply.map(|reply| op.output(reply.clone())).as_ref()).to_string()
+        let (input, output) = match op {
+            KvOp::Get { key } => {
+                (kv::Input::get(key), reply.map(|value| kv::Output::value(value.as_deref())))
+            }
+            KvOp::Put { key, value } => (kv::Input::put(key, value), reply.map(|_| kv::Output::Done)),
+        };
+        Kv::default().describe(&input, output.as_ref()).to_string()
     }
-}
-
-/// Creates an operation on one key. Its client and its time are 0 until it is recorded.
-pub(super) fn request(name: &str, key: &str, value: Value) -> Operation {
-    let mut operation = Operation::new(0, name, value, 0);
-    operation.key = Some(Value::Text(key.to_owned()));
-    operation
 }
 
 /// Converts a valid operation on one key for the model `kv`. The value that an append may return is left out.

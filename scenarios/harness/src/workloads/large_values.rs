@@ -21,7 +21,8 @@ pub(super) fn draw(number: u64, rng: &mut SmallRng) -> String {
 
 /// Returns letters that do not compress to less than half.
 fn letters(number: u64, length: usize) -> String {
-    let (mut rng, mut bytes) = (SmallRng(number), Vec::with_capacity(length + 8));
+    let mut rng = SmallRng(number);
+    let mut bytes = Vec::with_capacity(length + 8);
     while bytes.len() < length {
         // Eight letters from `a` to `p` at once.
         let word = (rng.below(u64::MAX) & u64::from_le_bytes([15; 8])) + u64::from_le_bytes([b'a'; 8]);

@@ -6,8 +6,7 @@ use stormglass_checker::models::append_list::{AppendList, Input, Output};
 use stormglass_checker::workloads::Operation;
 use stormglass_checker::{Model, Returned};
 
-use super::codec::Codec;
-use super::kv::request;
+use super::codec::{Codec, UNSET, call_on_key};
 
 /// The name of the only list in the history.
 const LIST: &str = "list";
@@ -29,8 +28,8 @@ pub(crate) struct ListCodec;
 impl Codec<ListOp, Vec<u64>> for ListCodec {
     fn request(&self, op: &ListOp) -> Operation {
         match op {
-            ListOp::Read => request("read", LIST, Value::Nil),
-            ListOp::Append { element } => request("append", LIST, Value::Text(element.to_string())),
+            ListOp::Read => call_on_key("read", LIST, Value::Nil),
+            ListOp::Append { element } => call_on_key("append", LIST, Value::Text(element.to_string())),
         }
     }
 
@@ -41,8 +40,7 @@ impl Codec<ListOp, Vec<u64>> for ListCodec {
             }
             ListOp::Append { .. } => Value::Nil,
         };
-        // The recorder replaces the 0 with the time of the reply.
-        Ok(self.request(op).ok(0, answer))
+        Ok(self.request(op).ok(UNSET, answer))
     }
 
     fn describe(&self, op: &ListOp, reply: Option<&Vec<u64>>) -> String {

@@ -1,7 +1,7 @@
 //! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`.
 //!
 //! A client needs no state: this module tracks which logs it polls and how far it has read, and each poll names its
-//! offset.
+//! offset. The operations are recorded as they are, and `for_checker` converts them to Jepsen's form.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use stormglass_checker::CollectByInsert;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
 
-use super::codec::Codec;
+use super::codec::{Codec, UNSET, call};
 use super::generator::{Bias, Generator, GeneratorConfig, Op, OpMix};
 use super::values::Values;
 use super::{Generate, number};
@@ -54,6 +54,7 @@ pub struct LogGenerator {
     consumers: BTreeMap<String, Consumer>,
 }
 
+/// What one client polls.
 #[derive(Default)]
 struct Consumer {
     assigned: Vec<u64>,
@@ -72,14 +73,13 @@ impl LogGenerator {
     pub fn new(values: Values) -> Self {
         let mut generator = Generator::new(GeneratorConfig::for_adapters(OpMix::Kafka));
         generator.values = values;
-        Self {
-            generator,
-            acknowledged: std::iter::once((0, BTreeSet::new())).collect_by_insert(),
-            consumers: BTreeMap::new(),
-        }
+        // Log 0 is read back even if nothing is sent.
+        let acknowledged = std::iter::once((0, BTreeSet::new())).collect_by_insert();
+        Self { generator, acknowledged, consumers: BTreeMap::new() }
     }
 
-    fn send(&mut self, op: Op) -> LogOp {
+    /// Converts a generated send, and notes its log for the final reads.
+    fn track_send(&mut self, op: Op) -> LogOp {
         let Op::Send { key, message } = op else { unreachable!("{op:?} is no write of a log") };
         let key = key.parse().expect("generated keys are numbers");
         self.acknowledged.entry(key).or_default();
@@ -93,7 +93,7 @@ impl Generate<LogOp, Vec<Message>> for LogGenerator {
         let rng = &mut SmallRng(random);
         if !rng.percent(bias.read_percent.unwrap_or(50)) {
             let send = self.generator.send(rng);
-            return self.send(send);
+            return self.track_send(send);
         }
         let consumer = self.consumers.entry(client.to_owned()).or_default();
         if consumer.assigned.is_empty() || rng.percent(20) {
@@ -107,7 +107,7 @@ impl Generate<LogOp, Vec<Message>> for LogGenerator {
     fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<LogOp> {
         match task {
             ProbeOp::Read => Some(LogOp::Poll { key: 0, offset: 0 }),
-            _ => self.generator.probe(task, random).map(|send| self.send(send)),
+            _ => self.generator.probe(task, random).map(|send| self.track_send(send)),
         }
     }
 
@@ -132,7 +132,8 @@ impl Generate<LogOp, Vec<Message>> for LogGenerator {
     /// Returns the poll that follows a final one which has returned only a part of its log.
     fn continuation(&self, client: &str, poll: &LogOp) -> Option<LogOp> {
         let LogOp::Poll { key, offset } = *poll else { return None };
-        let (next, last) = (self.consumers.get(client)?.position(key), *self.acknowledged.get(&key)?.last()?);
+        let next = self.consumers.get(client)?.position(key);
+        let last = *self.acknowledged.get(&key)?.last()?;
         (offset < next && next <= last).then_some(LogOp::Poll { key, offset: next })
     }
 
@@ -146,12 +147,12 @@ impl Generate<LogOp, Vec<Message>> for LogGenerator {
 
 pub(crate) struct LogCodec;
 
-// The zeros stand for the client and the times, which the recorder fills in.
 impl Codec<LogOp, Vec<Message>> for LogCodec {
     fn request(&self, op: &LogOp) -> Operation {
-        let (LogOp::Send { key, value } | LogOp::Poll { key, offset: value }) = *op;
-        let name = if let LogOp::Send { .. } = op { "send" } else { "poll" };
-        let mut operation = Operation::new(0, name, number(value), 0);
+        let (mut operation, key) = match *op {
+            LogOp::Send { key, value } => (call("send", number(value)), key),
+            LogOp::Poll { key, offset } => (call("poll", number(offset)), key),
+        };
         operation.key = Some(number(key));
         operation
     }
@@ -162,9 +163,8 @@ impl Codec<LogOp, Vec<Message>> for LogCodec {
             (LogOp::Send { .. }, _) => return Err("that one message with its offset"),
             (LogOp::Poll { .. }, found) => pairs(found),
         };
-        Some(self.request(op).ok(0, answer))
-            .filter(|op| messages(op).is_ok())
-            .ok_or("messages with offsets below 2^63")
+        let operation = self.request(op).ok(UNSET, answer);
+        if messages(&operation).is_ok() { Ok(operation) } else { Err("messages with offsets below 2^63") }
     }
 
     fn describe(&self, op: &LogOp, reply: Option<&Vec<Message>>) -> String {
@@ -177,18 +177,13 @@ impl Codec<LogOp, Vec<Message>> for LogCodec {
 }
 
 fn pairs(messages: &[Message]) -> Value {
-    Value::List(
-        messages
-            .iter()
-            .map(|message| Value::List(vec![number(message.offset), number(message.value)]))
-            .collect(),
-    )
+    let pair = |message: &Message| Value::List(vec![number(message.offset), number(message.value)]);
+    Value::List(messages.iter().map(pair).collect())
 }
 
-/// Returns whether an operation has the form of this module, and not that of Jepsen. A `send` has its message as its
-/// value, and the offset as its answer. A `poll` has its offset as its value, and pairs `[offset, message]` as its
-/// answer.
-pub(crate) fn names_its_log(operation: &Operation) -> bool {
+/// Returns whether an operation has this module's form, not Jepsen's. The value of a `send` is its message, and its
+/// answer the offset. The value of a `poll` is its offset, and its answer has pairs `[offset, message]`.
+pub(crate) fn has_log_key(operation: &Operation) -> bool {
     operation.key.is_some()
         && matches!(operation.value, Value::Int(_))
         && matches!(&*operation.f, "send" | "poll")
@@ -206,9 +201,10 @@ pub fn messages(operation: &Operation) -> Result<Vec<Message>, &'static str> {
     let of_pair =
         |pair: &Value| if let [offset, value] = pair.items()? { message(offset, value) } else { None };
     match operation.answer().unwrap_or(&Value::Nil) {
-        offset if operation.f == "send" => Ok(vec![
-            message(offset, &operation.value).ok_or("expected \"output\", the offset as a number from 0")?,
-        ]),
+        offset if operation.f == "send" => {
+            let sent = message(offset, &operation.value);
+            Ok(vec![sent.ok_or("expected \"output\", the offset as a number from 0")?])
+        }
         // Go prints an empty list like this.
         Value::Nil if has_output(operation) => Ok(Vec::new()),
         pairs => pairs
@@ -218,12 +214,14 @@ pub fn messages(operation: &Operation) -> Result<Vec<Message>, &'static str> {
     }
 }
 
-/// Converts a history to the form of Jepsen, which the checker of `kafka` reads.
+/// Converts a history to Jepsen's lists of micro-operations, which the checker of `kafka` reads:
+///
+/// - `[["send", log, message]]` is answered with `[["send", log, [offset, message]]]`;
+/// - `[["poll", log, offset]]` is answered with `[["poll", {log: pairs}]]`.
 pub(crate) fn for_checker(history: &[Operation]) -> Cow<'_, [Operation]> {
     let mut converted = Cow::Borrowed(history);
-    for (index, Operation { f: name, key, value, .. }) in
-        history.iter().enumerate().filter(|(_, op)| names_its_log(op))
-    {
+    for (index, original) in history.iter().enumerate().filter(|(_, op)| has_log_key(op)) {
+        let Operation { f: name, key, value, .. } = original;
         let micro_operation = |arguments: &[Value]| {
             Value::List(vec![Value::List([&[Value::Text(name.clone())], arguments].concat())])
         };
@@ -246,18 +244,19 @@ pub(crate) fn for_checker(history: &[Operation]) -> Cow<'_, [Operation]> {
 /// message that some poll has returned. A client's final polls of one log are merged into one read of the set. Polls
 /// that do not name their offsets, as those of Maelstrom, stay as they are.
 pub(crate) fn as_sets(history: &[Operation]) -> Vec<Operation> {
-    fn only_action(value: &Value) -> Option<&[Value]> {
+    fn micro_operation(value: &Value) -> Option<&[Value]> {
         value.items()?.first()?.items()
     }
     let mut sets = history.to_vec();
     // The position of each client's latest final poll that was answered.
     let mut latest = BTreeMap::new();
     for (index, operation) in history.iter().enumerate() {
-        let Some([_, key, argument]) = only_action(&operation.value) else { continue };
-        (sets[index].key, sets[index].value) = (Some(key.clone()), argument.clone());
+        let Some([_, key, argument]) = micro_operation(&operation.value) else { continue };
+        sets[index].key = Some(key.clone());
+        sets[index].value = argument.clone();
         let Outcome::Ok { at, answer } = &operation.outcome else { continue };
         let mut read = Value::Nil;
-        if let Some([_, Value::Map(logs)]) = only_action(answer)
+        if let Some([_, Value::Map(logs)]) = micro_operation(answer)
             && operation.is_final
         {
             let mut messages = Vec::new();
@@ -270,7 +269,8 @@ pub(crate) fn as_sets(history: &[Operation]) -> Vec<Operation> {
             }
             let pairs = logs.iter().filter_map(|(_, pairs)| pairs.items()).flatten();
             messages.extend(pairs.filter_map(|pair| pair.items()?.last().cloned()));
-            (sets[index].f, sets[index].value) = ("read".to_owned(), Value::Nil);
+            sets[index].f = "read".to_owned();
+            sets[index].value = Value::Nil;
             read = Value::List(messages);
         }
         sets[index].outcome = Outcome::Ok { at: *at, answer: read };

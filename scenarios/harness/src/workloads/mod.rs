@@ -15,12 +15,15 @@ pub mod store;
 pub(crate) mod transactions;
 pub mod values;
 
-use self::generator::Bias;
+use stormglass_checker::format::edn::Value;
+
+use self::generator::{Bias, Generator, GeneratorConfig, ONLY_WORKER, OpMix};
 use self::values::Values;
 use crate::recovery::{OperationKind, ProbeOp};
 
 /// A generator of operations, which all clients of a run share.
 pub trait Generate<Op, Reply> {
+    /// Draws the next operation of a client. `random` seeds all choices for this operation.
     fn next(&mut self, client: &str, random: u64, bias: Bias) -> Op;
 
     /// Chooses between small and distinctive values to write. A generator with a fixed choice ignores it.
@@ -39,6 +42,7 @@ pub trait Generate<Op, Reply> {
 
     fn note_reply(&mut self, _client: &str, _: &Op, _: &Reply) {}
 
+    /// Returns the operations that read all written data again, after the storm.
     fn final_reads(&self) -> Vec<Op>;
 
     /// Returns the read that continues a final one, if that has returned only a part of the data.
@@ -94,31 +98,27 @@ impl<Drawn, Op, Reply> Generate<Op, Reply> for MappedGenerator<Drawn, Op> {
 }
 
 /// Returns a generated number as the value of an operation.
-fn number(value: u64) -> stormglass_checker::format::edn::Value {
-    stormglass_checker::format::edn::Value::Int(value as i64)
+fn number(value: u64) -> Value {
+    Value::Int(value as i64)
 }
 
 /// The operations of a workload, for clients that all draw from one group of keys.
 pub struct BasicGenerator {
-    generator: generator::Generator,
+    generator: Generator,
     /// The most keys that one transaction of the final reads has.
     pub final_txn_length: usize,
 }
 
 impl BasicGenerator {
-    pub fn new(mix: generator::OpMix) -> Self {
-        Self {
-            generator: generator::Generator::new(generator::GeneratorConfig::for_adapters(mix)),
-            final_txn_length: 4,
-        }
+    pub fn new(mix: OpMix) -> Self {
+        Self { generator: Generator::new(GeneratorConfig::for_adapters(mix)), final_txn_length: 4 }
     }
 }
 
-// All clients count as the generator's worker 0, so that they share its keys.
 impl Generate<generator::Op, ()> for BasicGenerator {
     fn next(&mut self, _: &str, random: u64, bias: Bias) -> generator::Op {
         self.generator.bias = bias;
-        self.generator.next(0, random)
+        self.generator.next(ONLY_WORKER, random)
     }
 
     fn set_values(&mut self, values: Values) {
@@ -134,7 +134,7 @@ impl Generate<generator::Op, ()> for BasicGenerator {
     }
 
     fn note_unknown(&mut self) {
-        self.generator.unknown(0);
+        self.generator.unknown(ONLY_WORKER);
     }
 
     fn final_reads(&self) -> Vec<generator::Op> {

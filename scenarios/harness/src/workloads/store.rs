@@ -1,4 +1,5 @@
-//! The workload of a key/value store that offers more than get and put.
+//! The workload of a key/value store that offers more than get and put: its operations, their generator, and their
+//! conversion for the history. The generator numbers its keys, and `named` turns them into the texts that users see.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +11,9 @@ use stormglass_checker::workloads::Operation;
 use stormglass_sim::World;
 
 use super::Generate;
-use super::codec::Codec;
-use super::generator::{Bias, Generator, GeneratorConfig, Op, OpMix};
-use super::kv::{for_model, request};
+use super::codec::{Codec, UNSET, call, call_on_key};
+use super::generator::{Bias, Generator, GeneratorConfig, ONLY_WORKER, Op, OpMix};
+use super::kv::for_model;
 use super::large_values::{self, abbreviate};
 use super::values::Values;
 use crate::recovery::{OpCategory, OperationKind, ProbeOp};
@@ -21,21 +22,16 @@ use crate::support::SmallRng;
 /// The most keys that a scan covers on each side of a key in use.
 const SCAN_RADIUS: u64 = 6;
 
+/// The most keys in the range of a scan that a client has chosen itself.
+pub(super) const MAX_SCANNED: i64 = 1000;
+
 /// The factor by which an unknown outcome uses up a key faster than in the register workload. Keys are replaced to
 /// bound the checker's search, and the possible orders of appends multiply its states.
 const UNKNOWN_FACTOR: usize = 3;
 
 /// Returns the names of the operations that these features add to get and put.
 pub fn rare_operations(supports: &[Feature]) -> Vec<&'static str> {
-    let name = |feature: &Feature| match feature {
-        Feature::Delete => Some("delete"),
-        Feature::Cas => Some("cas"),
-        Feature::Append => Some("append"),
-        Feature::Scan => Some("scan"),
-        Feature::Clear => Some("clear"),
-        Feature::LargeValues => None,
-    };
-    supports.iter().filter_map(name).collect()
+    supports.iter().filter_map(|feature| feature.operation()).collect()
 }
 
 /// What a key/value store supports besides get and put.
@@ -55,6 +51,19 @@ pub enum Feature {
     Clear,
     /// Stores values of up to about 64 KiB.
     LargeValues,
+}
+
+impl Feature {
+    fn operation(self) -> Option<&'static str> {
+        match self {
+            Feature::Delete => Some("delete"),
+            Feature::Cas => Some("cas"),
+            Feature::Append => Some("append"),
+            Feature::Scan => Some("scan"),
+            Feature::Clear => Some("clear"),
+            Feature::LargeValues => None,
+        }
+    }
 }
 
 /// An operation of [`Workload::store`](crate::cluster::Workload::store). Keys and values consist of letters, digits,
@@ -149,7 +158,7 @@ pub struct StoreGenerator {
     registers: Generator,
     supported: Vec<Feature>,
     /// The subset of `supported` that this run uses.
-    features: Vec<Feature>,
+    enabled: Vec<Feature>,
     has_chosen_features: bool,
     /// The value that each key would have if all operations so far had succeeded in order.
     expected: BTreeMap<u64, ExpectedValue>,
@@ -169,7 +178,7 @@ impl StoreGenerator {
         Self {
             registers,
             supported: features.clone(),
-            features,
+            enabled: features,
             has_chosen_features: false,
             expected: BTreeMap::new(),
         }
@@ -183,24 +192,27 @@ impl StoreGenerator {
     /// Leaves out some features in each seed, because one can hide the bugs of another, as a clear hides a lost write.
     /// This happens at the first operation, which follows the start that several seeds share.
     fn choose_features(&mut self) {
-        if !std::mem::replace(&mut self.has_chosen_features, true) {
+        if !self.has_chosen_features {
+            self.has_chosen_features = true;
             let stream = World::of_this_thread().stream("workload/features");
             // Half of the seeds keep `Clear`, and three quarters keep each other feature.
-            self.features.retain(|feature| stream.below(if *feature == Feature::Clear { 2 } else { 4 }) > 0);
+            self.enabled.retain(|feature| stream.below(if *feature == Feature::Clear { 2 } else { 4 }) > 0);
         }
     }
 
+    /// Returns `true` in `percent` of the calls, if this run uses the feature. It draws in any case.
     fn draws(&self, feature: Feature, percent: u64, rng: &mut SmallRng) -> bool {
         rng.percent(percent) && self.uses(feature)
     }
 
     fn uses(&self, feature: Feature) -> bool {
-        match self.registers.bias.has_all_features {
-            true => feature != Feature::Clear && self.supported.contains(&feature),
-            false => self.features.contains(&feature),
+        if self.registers.bias.has_all_features {
+            return feature != Feature::Clear && self.supported.contains(&feature);
         }
+        self.enabled.contains(&feature)
     }
 
+    /// Draws the operation that replaces a write of `number` to a register.
     fn write(&self, key: u64, number: u64, rng: &mut SmallRng) -> StoreOp<u64> {
         let is_large = self.draws(Feature::LargeValues, 25, rng);
         let value = if is_large { large_values::draw(number, rng) } else { number.to_string() };
@@ -228,13 +240,17 @@ impl StoreGenerator {
         if !self.uses(Feature::Delete) || !rng.percent(8) {
             return None;
         }
-        let key = rng.below(self.expected.last_key_value()?.0 + 1) & !1;
-        self.expected.get(&key)?.current.as_ref().map(|_| key)
+        let (highest, _) = self.expected.last_key_value()?;
+        let key = rng.below(highest + 1) / 2 * 2;
+        self.current(key).is_some().then_some(key)
+    }
+
+    fn current(&self, key: u64) -> Option<String> {
+        self.expected.get(&key)?.current.clone()
     }
 
     /// Updates `expected` as if the operation had succeeded.
-    fn expect(&mut self, op: &StoreOp<u64>) {
-        let current = |key: &u64| self.expected.get(key).and_then(|value| value.current.clone());
+    fn update_expected(&mut self, op: &StoreOp<u64>) {
         let (key, next) = match op {
             StoreOp::Get { .. } | StoreOp::Scan { .. } => return,
             StoreOp::Clear => {
@@ -243,9 +259,9 @@ impl StoreGenerator {
                 }
                 return;
             }
-            StoreOp::Cas { key, from, .. } if *from != current(key) => return,
+            StoreOp::Cas { key, from, .. } if *from != self.current(*key) => return,
             StoreOp::Put { key, value } | StoreOp::Cas { key, value, .. } => (key, Some(value.clone())),
-            StoreOp::Append { key, value } => (key, Some(current(key).unwrap_or_default() + value)),
+            StoreOp::Append { key, value } => (key, Some(self.current(*key).unwrap_or_default() + value)),
             StoreOp::Delete { key } => (key, None),
         };
         let expected = self.expected.entry(*key).or_default();
@@ -253,15 +269,13 @@ impl StoreGenerator {
     }
 
     /// Returns the operation called `name` on the key of the latest probe, if the store supports it.
-    fn of_kind(&mut self, name: &str, random: u64) -> Option<StoreOp<u64>> {
+    fn probe_named(&mut self, name: &str, random: u64) -> Option<StoreOp<u64>> {
         self.kinds().iter().find(|kind| kind.name == name)?;
-        let StoreOp::Put { key, value } = plain(self.registers.overwrite_probe(random)) else { return None };
+        let StoreOp::Put { key, value } = get_or_put(self.registers.overwrite_probe(random)) else {
+            return None;
+        };
         Some(match name {
-            "cas" => StoreOp::Cas {
-                key,
-                from: self.expected.get(&key).and_then(|value| value.current.clone()),
-                value,
-            },
+            "cas" => StoreOp::Cas { key, from: self.current(key), value },
             "append" => StoreOp::Append { key, value: format!("-{value}") },
             "scan" => StoreOp::Scan { from: key, to: key + 1 },
             "delete" => StoreOp::Delete { key },
@@ -270,58 +284,56 @@ impl StoreGenerator {
     }
 }
 
-// All clients count as worker 0 of `registers`, so that they share its keys.
 impl Generate<StoreOp<u64>, ()> for StoreGenerator {
     fn next(&mut self, _: &str, random: u64, bias: Bias) -> StoreOp<u64> {
         self.choose_features();
         self.registers.bias = bias;
+        // The rotation keeps these draws independent of those of `registers`.
         let rng = &mut SmallRng(random.rotate_left(32));
-        let op = match self.registers.next(0, random) {
+        let op = match self.registers.next(ONLY_WORKER, random) {
             Op::Get { key } if self.draws(Feature::Scan, 25, rng) => StoreOp::Scan {
                 from: key.saturating_sub(rng.below(SCAN_RADIUS)),
                 to: key + 1 + rng.below(SCAN_RADIUS),
             },
             Op::Write { key, value } => self.write(key, value, rng),
-            other => plain(other),
+            other => get_or_put(other),
         };
-        self.expect(&op);
+        self.update_expected(&op);
         op
     }
 
     fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<StoreOp<u64>> {
         let op = match task {
-            ProbeOp::Operation(name) => self.of_kind(name, random),
-            _ => self.registers.probe(task, random).map(plain),
+            ProbeOp::Operation(name) => self.probe_named(name, random)?,
+            _ => get_or_put(self.registers.probe(task, random)?),
         };
-        op.inspect(|op| self.expect(op))
+        self.update_expected(&op);
+        Some(op)
     }
 
     fn kinds(&self) -> Vec<OperationKind> {
         use Feature::*;
-        let kind = |feature| OperationKind {
-            name: format!("{feature:?}").to_lowercase(),
-            category: if feature == Clear { OpCategory::ErasesAll } else { OpCategory::BuiltIn },
+        let kind = |feature: Feature| {
+            let category = if feature == Clear { OpCategory::ErasesAll } else { OpCategory::BuiltIn };
+            Some(OperationKind { name: feature.operation()?.to_owned(), category })
         };
-        [Cas, Append, Scan, Delete, Clear]
-            .into_iter()
-            .filter(|feature| self.supported.contains(feature))
-            .map(kind)
-            .collect()
+        let probe_order = [Cas, Append, Scan, Delete, Clear];
+        probe_order.into_iter().filter(|feature| self.supported.contains(feature)).filter_map(kind).collect()
     }
 
     fn note_unknown(&mut self) {
         for _ in 0..UNKNOWN_FACTOR {
-            self.registers.unknown(0);
+            self.registers.unknown(ONLY_WORKER);
         }
     }
 
     /// Returns a get of each key that was written.
     fn final_reads(&self) -> Vec<StoreOp<u64>> {
-        self.registers.final_reads(1).into_iter().map(plain).collect()
+        self.registers.final_reads(1).into_iter().map(get_or_put).collect()
     }
 }
 
-fn plain(op: Op) -> StoreOp<u64> {
+fn get_or_put(op: Op) -> StoreOp<u64> {
     match op {
         Op::Get { key } => StoreOp::Get { key },
         Op::Write { key, value } => StoreOp::Put { key, value: value.to_string() },
@@ -330,19 +342,19 @@ fn plain(op: Op) -> StoreOp<u64> {
 }
 
 /// Returns the name of a key. Names have the order of their numbers.
-pub(super) fn name(key: u64) -> String {
+fn key_name(key: u64) -> String {
     format!("k{key:06}")
 }
 
 pub(crate) fn named(op: StoreOp<u64>) -> StoreOp {
     use StoreOp::*;
     match op {
-        Get { key } => Get { key: name(key) },
-        Put { key, value } => Put { key: name(key), value },
-        Delete { key } => Delete { key: name(key) },
-        Cas { key, from, value } => Cas { key: name(key), from, value },
-        Append { key, value } => Append { key: name(key), value },
-        Scan { from, to } => Scan { from: name(from), to: name(to) },
+        Get { key } => Get { key: key_name(key) },
+        Put { key, value } => Put { key: key_name(key), value },
+        Delete { key } => Delete { key: key_name(key) },
+        Cas { key, from, value } => Cas { key: key_name(key), from, value },
+        Append { key, value } => Append { key: key_name(key), value },
+        Scan { from, to } => Scan { from: key_name(from), to: key_name(to) },
         Clear => Clear,
     }
 }
@@ -351,41 +363,39 @@ pub(crate) struct StoreCodec {
     pub(crate) rare: Vec<&'static str>,
 }
 
-fn short(value: Option<&String>) -> Value {
+/// Returns a value as the history has it, in which a large one is abbreviated.
+fn short_form(value: Option<&String>) -> Value {
     value.map_or(Value::Nil, |value| Value::Text(abbreviate(value)))
 }
 
-// The zeros stand for the client and the times, which the recorder fills in.
 impl Codec<StoreOp, StoreReply> for StoreCodec {
     fn request(&self, op: &StoreOp) -> Operation {
         match op {
-            StoreOp::Get { key } => request("get", key, Value::Nil),
-            StoreOp::Put { key, value } => request("put", key, short(Some(value))),
-            StoreOp::Delete { key } => request("delete", key, Value::Nil),
+            StoreOp::Get { key } => call_on_key("get", key, Value::Nil),
+            StoreOp::Put { key, value } => call_on_key("put", key, short_form(Some(value))),
+            StoreOp::Delete { key } => call_on_key("delete", key, Value::Nil),
             StoreOp::Cas { key, from, value } => {
-                request("cas", key, Value::List(vec![short(from.as_ref()), short(Some(value))]))
+                call_on_key("cas", key, Value::List(vec![short_form(from.as_ref()), short_form(Some(value))]))
             }
-            StoreOp::Append { key, value } => request("append", key, Value::Text(value.clone())),
-            StoreOp::Scan { from, to } => Operation::new(
-                0,
-                "scan",
-                Value::List(vec![Value::Text(from.clone()), Value::Text(to.clone())]),
-                0,
-            ),
-            StoreOp::Clear => Operation::new(0, "clear", Value::Nil, 0),
+            StoreOp::Append { key, value } => call_on_key("append", key, Value::Text(value.clone())),
+            StoreOp::Scan { from, to } => {
+                call("scan", Value::List(vec![Value::Text(from.clone()), Value::Text(to.clone())]))
+            }
+            StoreOp::Clear => call("clear", Value::Nil),
         }
     }
 
     fn answered(&self, op: &StoreOp, reply: &StoreReply) -> Result<Operation, &'static str> {
         let request = self.request(op);
-        let entry =
-            |(key, value): &(String, String)| Value::List(vec![Value::Text(key.clone()), short(Some(value))]);
+        let entry = |(key, value): &(String, String)| {
+            Value::List(vec![Value::Text(key.clone()), short_form(Some(value))])
+        };
         let answer = match (op, reply) {
-            (StoreOp::Get { .. }, StoreReply::Value(value)) => short(value.as_ref()),
+            (StoreOp::Get { .. }, StoreReply::Value(value)) => short_form(value.as_ref()),
             (StoreOp::Get { .. }, _) => return Err("`StoreReply::Value`"),
             (StoreOp::Cas { .. }, StoreReply::Swapped(is_swapped)) => Value::Bool(*is_swapped),
             (StoreOp::Cas { .. }, _) => return Err("`StoreReply::Swapped`"),
-            (StoreOp::Scan { .. }, _) if keys_of(&request).is_none() => {
+            (StoreOp::Scan { .. }, _) if scanned_keys(&request).is_none() => {
                 return Err("for a range of generated keys");
             }
             (StoreOp::Scan { .. }, StoreReply::Entries(entries)) => {
@@ -394,7 +404,7 @@ impl Codec<StoreOp, StoreReply> for StoreCodec {
             (StoreOp::Scan { .. }, _) => return Err("`StoreReply::Entries`"),
             _ => Value::Nil,
         };
-        Ok(request.ok(0, answer))
+        Ok(request.ok(UNSET, answer))
     }
 
     fn describe(&self, op: &StoreOp, reply: Option<&StoreReply>) -> String {
@@ -419,20 +429,17 @@ impl Codec<StoreOp, StoreReply> for StoreCodec {
 }
 
 /// Returns the keys in the range of a scan, whose bounds are numbers or the names that Rust tests use.
-pub(super) fn keys_of(scan: &Operation) -> Option<Vec<Value>> {
+pub(super) fn scanned_keys(scan: &Operation) -> Option<Vec<Value>> {
     let number = |text: &str| {
-        text.strip_prefix('k')?.parse().ok().filter(|key| *key < 1_000_000 && name(*key) == text)
+        text.strip_prefix('k')?.parse().ok().filter(|key| *key < 1_000_000 && key_name(*key) == text)
     };
     match scan.value.items()? {
         [Value::Int(from @ 0..), Value::Int(to @ 0..)] if to - from <= MAX_SCANNED => {
             Some((*from..*to).map(Value::Int).collect())
         }
         [Value::Text(from), Value::Text(to)] => {
-            Some((number(from)?..number(to)?).map(|key| Value::Text(name(key))).collect())
+            Some((number(from)?..number(to)?).map(|key| Value::Text(key_name(key))).collect())
         }
         _ => None,
     }
 }
-
-/// The most keys in the range of a scan that a client has chosen itself.
-pub(super) const MAX_SCANNED: i64 = 1000;

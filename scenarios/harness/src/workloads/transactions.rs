@@ -3,7 +3,7 @@
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 
-use super::codec::Codec;
+use super::codec::{Codec, UNSET, call};
 use super::generator::Op;
 use super::number;
 
@@ -24,6 +24,7 @@ pub enum TxnOp {
     },
 }
 
+/// The reply to a transaction: one list for each of its reads.
 type Lists = Vec<Vec<u64>>;
 
 /// Converts a generated transaction, whose steps are `["append", key, element]` or `["r", key, null]`.
@@ -38,27 +39,28 @@ pub(crate) fn typed(op: Op) -> Vec<TxnOp> {
 
 pub(crate) struct TxnCodec;
 
-// The zeros stand for the client and the times, which the recorder fills in.
 impl Codec<Vec<TxnOp>, Lists> for TxnCodec {
     fn request(&self, steps: &Vec<TxnOp>) -> Operation {
-        Operation::new(0, "txn", encode(steps, &[]), 0)
+        call("txn", encode(steps, None))
     }
 
     fn answered(&self, steps: &Vec<TxnOp>, lists: &Lists) -> Result<Operation, &'static str> {
         let reads = steps.iter().filter(|step| matches!(step, TxnOp::Read { .. })).count();
-        (lists.len() == reads)
-            .then(|| self.request(steps).ok(0, encode(steps, lists)))
-            .ok_or("one list for each read")
+        if lists.len() != reads {
+            return Err("one list for each read");
+        }
+        Ok(self.request(steps).ok(UNSET, encode(steps, Some(lists))))
     }
 
     fn describe(&self, steps: &Vec<TxnOp>, reply: Option<&Lists>) -> String {
-        format!("txn {}", encode(steps, reply.map_or(&[], Vec::as_slice)).to_json().replace('"', ""))
+        format!("txn {}", encode(steps, reply).to_json().replace('"', ""))
     }
 }
 
-/// Returns the steps as `[verb, key, value]`. Each read gets the next of `lists`, or nil if there is none.
-fn encode(steps: &[TxnOp], lists: &[Vec<u64>]) -> Value {
-    let mut lists = lists.iter().map(|list| Value::List(list.iter().copied().map(number).collect()));
+/// Returns the steps as `[verb, key, value]`. Each read gets the next list of the reply, or nil if there is none.
+fn encode(steps: &[TxnOp], reply: Option<&Lists>) -> Value {
+    let mut lists =
+        reply.into_iter().flatten().map(|list| Value::List(list.iter().copied().map(number).collect()));
     let step = |verb: &str, key: &String, value| {
         Value::List(vec![Value::Text(verb.into()), Value::Text(key.clone()), value])
     };

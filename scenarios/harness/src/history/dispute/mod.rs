@@ -6,23 +6,29 @@ mod patterns;
 mod tests;
 mod value;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::CollectByInsert;
 use stormglass_checker::workloads::Operation;
 
 pub(crate) use self::patterns::patterns;
 pub(crate) use self::value::{DisputedValue, ReadEvidence};
 pub use super::Contradiction;
 use super::entry::{IndexedOp, OpSpan};
+use super::index::HistoryIndex;
 
-/// The operations and the value that explain a violation. The trace stores them in its line `order`.
+/// The operations and the value that explain a violation. Operations are given as indices into the history.
+///
+/// A run appends it to its trace, as the JSON event `order`, from which the HTML report reads it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Dispute {
+    /// The operations that the checker names as its evidence.
     #[serde(flatten)]
     pub(crate) named: Contradiction,
-    /// Where the operations are in the trace. If this is empty, the trace has exactly the operations of the history.
+    /// The times by which a report finds the operations in the trace. If this is empty, their indices suffice, because
+    /// the trace has exactly the operations of the history.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) stamps: Vec<TraceTime>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -41,22 +47,23 @@ pub struct Dispute {
     pub(crate) has_transactions: bool,
 }
 
-/// The time by which an operation is found in the trace: that of its end, if it has one, because a call may be
-/// backdated.
+/// The timestamp of an operation. It is that of the reply if there is one, because a front end that hears of a call
+/// late gives it an earlier time in the history than it has in the trace.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct TraceTime {
     pub(crate) operation: usize,
     pub(crate) client: Option<u64>,
+    /// Virtual nanoseconds.
     pub(crate) at: u64,
     pub(crate) is_end: bool,
 }
 
 impl Dispute {
-    /// Examines a history of untyped operations.
-    pub(crate) fn of_workload(history: &[Operation], named: Contradiction) -> Dispute {
+    /// Like [`new`](Self::new), for a history of untyped operations.
+    pub(crate) fn of_workload(history: &[Operation], contradiction: Contradiction) -> Dispute {
         let entries: Vec<_> = history.iter().map(IndexedOp::of).collect();
         let has_transactions = history.iter().all(|op| op.f == "txn");
-        Dispute { has_transactions, ..Dispute::new(&entries, named) }
+        Dispute { has_transactions, ..Dispute::new(&entries, contradiction) }
     }
 
     /// Creates a dispute among `transactions`, which are indices into `calls`, the call times of all transactions.
@@ -65,35 +72,31 @@ impl Dispute {
             Some(TraceTime { operation, client: None, at: *calls.get(operation)?, is_end: false })
         };
         let stamps = transactions.iter().filter_map(stamp).collect();
-        Dispute {
-            stamps,
-            has_transactions: true,
-            named: Contradiction::among(transactions),
-            ..Dispute::default()
-        }
+        let named = Contradiction::among(transactions);
+        Dispute { named, stamps, has_transactions: true, ..Dispute::default() }
     }
 
+    /// Adds the disputed value, the missing writes and the timestamps of their operations to the checker's evidence.
     pub(crate) fn new(history: &[IndexedOp], mut named: Contradiction) -> Dispute {
         named.operations.retain(|index| *index < history.len());
+        // If the checker blames no single operation, take the one that ended last.
         let latest = named.operations.iter().copied().max_by_key(|index| history[*index].span.end);
-        // If the checker blames no single operation, take the cited one that ended last.
         named.culprit = named.culprit.or(latest);
-        let keys = value::TraceableKeys::of(history);
-        let (disputed, missing) = (keys.disputed(&named), keys.missing_writes());
-        let of_value = disputed
-            .iter()
-            .flat_map(|value| value.reads.iter().map(|read| &read.operation).chain(&value.write));
-        let mut stamps = BTreeMap::new();
-        for &operation in named.operations.iter().chain(&named.order).chain(&missing).chain(of_value) {
-            let Some(OpSpan { client, call, end, .. }) = history.get(operation).map(|entry| &entry.span)
-            else {
-                continue;
-            };
-            let at = end.unwrap_or(*call);
-            let stamp = TraceTime { operation, client: Some(*client), at, is_end: end.is_some() };
-            stamps.insert(operation, stamp);
+        let index = HistoryIndex::without_counters(history);
+        let disputed = index.disputed_value(&named);
+        let missing = index.missing_writes();
+        let mut shown: BTreeSet<usize> =
+            named.operations.iter().chain(&named.order).chain(&missing).collect_by_insert();
+        if let Some(value) = &disputed {
+            shown.extend(value.reads.iter().map(|read| read.operation).chain(value.write));
         }
-        Dispute { named, stamps: stamps.into_values().collect(), disputed, missing, ..Dispute::default() }
+        let stamp = |operation: usize| {
+            let OpSpan { client, call, end, .. } = history.get(operation)?.span;
+            let at = end.unwrap_or(call);
+            Some(TraceTime { operation, client: Some(client), at, is_end: end.is_some() })
+        };
+        let stamps = shown.into_iter().filter_map(stamp).collect();
+        Dispute { named, stamps, disputed, missing, ..Dispute::default() }
     }
 
     /// Returns the disputed value, if it can be recognised in network and disk bytes.

@@ -1,5 +1,4 @@
-//! Encodes a value as common wire and file formats do, so that the simulator can find its copies in messages and on
-//! disks.
+//! Encodes a value as common formats do, so that the simulator can find its copies in messages and on disks.
 
 /// The shortest text, and the smallest number, that are unlikely to occur by chance.
 const MIN_LENGTH: usize = 8;
@@ -13,6 +12,7 @@ fn literal(value: &str) -> &str {
     value.split('…').next().unwrap_or_default()
 }
 
+/// Returns whether a match of this value is unlikely to be chance.
 pub(super) fn is_recognisable(value: &str) -> bool {
     let value = literal(value);
     (MIN_LENGTH..=MAX_LENGTH).contains(&value.len())
@@ -23,6 +23,7 @@ pub(super) fn is_recognisable(value: &str) -> bool {
 pub(crate) fn patterns(value: &str) -> Vec<Vec<u8>> {
     let value = literal(value);
     let mut patterns = vec![value.as_bytes().to_vec()];
+    // A value may begin at three offsets within the digits of Base64.
     patterns.extend([0, 2, 4].map(|skipped| base64(value.as_bytes(), skipped)));
     if let Ok(number) = value.parse::<u64>() {
         // Without its leading zeros, an integer matches in any width.

@@ -21,7 +21,7 @@ fn dispute(history: &str, named: &[usize]) -> Dispute {
         }
     };
     let history: Vec<_> = history.split(", ").zip((0..).step_by(10)).map(operation).collect();
-    Dispute::of_workload(&history, Contradiction::among(named.to_vec()).described_by(witness))
+    Dispute::of_workload(&history, Contradiction::among(named.to_vec()).with_headline_of(witness))
 }
 
 #[test]

@@ -9,14 +9,15 @@ use stormglass_checker::Sort;
 
 use super::entry::{IndexedOp, ReadValue};
 use super::index::{HistoryIndex, IndexedRead, IndexedWrite, KeyHistory, NEVER};
-use crate::outcome::{Failure, FailureSignature, HistorySymptom};
+use crate::outcome::HistorySymptom::{self, Lost, Misordered, NeverWritten, Stale, Undone};
+use crate::outcome::{Failure, FailureSignature};
 
 /// For each symptom, the index of a read that shows it.
 type SymptomReads = BTreeMap<HistorySymptom, usize>;
 
-/// Splits the failure of a history that is not linearizable into one for each symptom. The final reads are the last
-/// ones of each client that begin at `final_from` or later. If the model does not say what its operations read, the
-/// failure stays as it is.
+/// Splits the failure of a history that is not linearizable into one for each symptom. The *final reads* are the last
+/// ones of each client that begin at the time `final_from` or later. If the model does not say what its operations
+/// read, the failure stays as it is.
 pub(crate) fn split(mut failure: Failure, history: &[IndexedOp], final_from: Option<u64>) -> Vec<Failure> {
     let mut keys = HistoryIndex::new(history).keys;
     // Skip the keys that were never read, or that have an operation whose effect is not understood.
@@ -25,63 +26,66 @@ pub(crate) fn split(mut failure: Failure, history: &[IndexedOp], final_from: Opt
         return vec![failure];
     }
     let mut examples = SymptomReads::new();
-    keys.values().for_each(|key| examine(key, final_from.unwrap_or(NEVER), &mut examples));
-    // The counterexample shows only one of several symptoms.
-    for (symptom, read) in examples.iter().filter(|_| examples.len() > 1) {
-        let read = &history[*read].description;
-        failure.violation.witness += &format!("\n{}, for example in: {read:.120}", symptom.sentence());
+    for key in keys.values() {
+        examine(key, final_from.unwrap_or(NEVER), &mut examples);
     }
-    // `Misordered` is a failure only if no other symptom is, because users' files of known failures list only the
-    // others.
-    let mut symptoms = Vec::from_iter(examples.into_keys().filter(|it| *it != HistorySymptom::Misordered));
+    // The checker's counterexample shows only one of several symptoms.
+    if examples.len() > 1 {
+        for (symptom, read) in &examples {
+            let read = &history[*read].description;
+            failure.violation.witness += &format!("\n{}, for example in: {read:.120}", symptom.sentence());
+        }
+    }
+    // `Misordered` is a failure only if it is the only symptom, because users' known failures list only the others.
+    let mut symptoms: Vec<_> = examples.into_keys().filter(|symptom| *symptom != Misordered).collect();
     if symptoms.is_empty() {
-        symptoms.push(HistorySymptom::Misordered);
+        symptoms.push(Misordered);
     }
-    symptoms
-        .into_iter()
-        .map(|symptom| failure.clone().refined(FailureSignature::History { symptom }))
-        .collect()
+    let failure_of = |symptom| failure.clone().refined(FailureSignature::History { symptom });
+    symptoms.into_iter().map(failure_of).collect()
 }
 
-/// Adds the wrong reads of one key to `examples`.
+/// Adds the wrong reads of one key to `examples`. The final reads tell a lost write from a stale read.
 fn examine(key: &KeyHistory, final_from: u64, examples: &mut SymptomReads) {
-    let acknowledged = CounterTotals::new(key, |write| write.visible_at, |amount| amount.max(0));
-    let increments = CounterTotals::new(key, |write| write.span.call, |amount| amount.max(0));
-    let decrements = CounterTotals::new(key, |write| write.span.call, |amount| amount.min(0));
-    let is_written = |read: &IndexedRead| match read.seen {
-        ReadValue::Count(count) => i128::from(count) <= increments.before(read.end()),
-        _ => read.is_written,
+    // A counter does not show single writes, so it is compared with the least and the most that it can be.
+    let visible_increments = CounterTotals::new(key, |write| write.visible_at, |amount| amount.max(0));
+    let called_increments = CounterTotals::new(key, |write| write.span.call, |amount| amount.max(0));
+    let called_decrements = CounterTotals::new(key, |write| write.span.call, |amount| amount.min(0));
+    let is_explained = |read: &IndexedRead| match read.seen {
+        ReadValue::Count(count) => i128::from(count) <= called_increments.before(read.end()),
+        _ => read.is_explained,
     };
-    // Whether a read lacks a write that was visible before `time`. `counts` filters the writes, except of a counter.
-    let misses = |read: &IndexedRead, time, counts: fn(&IndexedWrite) -> bool| match read.seen {
+    // Whether a read lacks a write that was visible before `time`, and that passes `filter`.
+    let misses_such = |read: &IndexedRead, time, filter: fn(&IndexedWrite) -> bool| match read.seen {
         ReadValue::Count(count) => {
-            i128::from(count) < acknowledged.before(time) + decrements.before(read.end())
+            i128::from(count) < visible_increments.before(time) + called_decrements.before(read.end())
         }
-        _ => key.missed(read, time).any(counts),
+        _ => key.missed(read, time).any(filter),
     };
+    let misses_any = |read: &IndexedRead, time| misses_such(read, time, |_| true);
     let mut finals = Vec::<&IndexedRead>::new();
     for read in key.reads.iter().filter(|read| read.span.call >= final_from) {
         finals.retain(|earlier| earlier.span.client != read.span.client);
         finals.push(read);
     }
     let is_lost =
-        !finals.is_empty() && finals.iter().all(|it| is_written(it) && misses(it, final_from, |_| true));
-    // A write is undone, rather than lost, if it was read but never acknowledged.
-    let loss = match finals.iter().all(|read| misses(read, final_from, |write| write.span.is_acknowledged)) {
-        true => HistorySymptom::Lost,
-        false => HistorySymptom::Undone,
-    };
+        !finals.is_empty() && finals.iter().all(|read| is_explained(read) && misses_any(read, final_from));
+    let was_acknowledged =
+        finals.iter().all(|read| misses_such(read, final_from, |write| write.span.is_acknowledged));
     for read in &key.reads {
-        let symptom = match is_written(read) {
-            false => HistorySymptom::NeverWritten,
-            true if !misses(read, read.span.call, |_| true) => match key.has_duplicate(read) {
-                true => HistorySymptom::Misordered,
-                false => continue,
-            },
-            true if !is_lost => HistorySymptom::Stale,
-            true if read.span.call >= final_from => loss,
-            // The loss explains the earlier reads of its key.
-            true => continue,
+        let is_behind = misses_any(read, read.span.call);
+        let symptom = if !is_explained(read) {
+            NeverWritten
+        } else if !is_behind && key.has_duplicate(read) {
+            Misordered
+        } else if is_behind && !is_lost {
+            Stale
+        } else if is_behind && read.span.call >= final_from {
+            // A write is only undone if it was read, but never acknowledged.
+            if was_acknowledged { Lost } else { Undone }
+        } else {
+            // The read is right, or the loss explains it.
+            continue;
         };
         examples.entry(symptom).or_insert(read.operation);
     }
@@ -95,8 +99,9 @@ struct CounterTotals {
 }
 
 impl CounterTotals {
+    /// Sums up the `term` of each amount, which counts from the `time` of its write on.
     fn new(key: &KeyHistory, time: fn(&IndexedWrite) -> u64, term: fn(i64) -> i64) -> Self {
-        let mut writes = Vec::from_iter(key.writes.iter().filter(|write| !write.is_put));
+        let mut writes: Vec<_> = key.writes.iter().filter(|write| !write.is_put).collect();
         writes.order_by_key(|write| time(write));
         let mut sums = vec![0];
         for (index, write) in writes.iter().enumerate() {

@@ -4,7 +4,6 @@ use proptest::prelude::*;
 use stormglass_checker::models::{counter, kv, register, set};
 use stormglass_checker::{Budget, Model, Operation, check};
 
-use super::HistorySymptom::*;
 use super::*;
 use crate::outcome::{Verdict, Violation};
 

@@ -1,4 +1,4 @@
-//! Adds the nodes and histories of a Rust story to the evidence, when its run is over.
+//! Adds the nodes and histories of a Rust story to the evidence, when its run is over. Front ends record their own.
 
 use stormglass_checker::Model;
 use stormglass_sim::NodeId;
@@ -13,8 +13,7 @@ use crate::story::history::History;
 const SIGTERM: i32 = 15;
 
 impl RunContext {
-    /// Records each node's final state and the caught panics as evidence for the verdict. Call this
-    /// after the run, before the world is dropped.
+    /// Records each node's final state and the caught panics. Call this after the run, before the world is dropped.
     pub(crate) fn record_programs(&self, panics: Vec<CaughtPanic>) {
         if self.setup.has_front_end {
             return;
@@ -23,17 +22,14 @@ impl RunContext {
         let rules = &self.setup.story;
         // Only a plain `Story` of edition 1 whose nodes are all native records none of them.
         let is_recorded =
-            rules.covers_native_nodes() || world.all_nodes().any(|node| !self.clients.is_native(node));
+            rules.tracks_native_nodes() || world.all_nodes().any(|node| !self.clients.is_native(node));
         let nodes = if is_recorded {
             world.all_nodes().map(|node| self.node_record(node)).collect()
         } else {
             Vec::new()
         };
-        let describe = |panic: CaughtPanic| NodePanic {
-            node: world.name(panic.node),
-            message: panic.message,
-            place: panic.place,
-        };
+        let describe =
+            |CaughtPanic { node, message, place, .. }| NodePanic { node: world.name(node), message, place };
         let panics = panics.into_iter().map(describe).collect();
         let awaits_answer = self.clients.awaits_answer();
         self.evidence.set_final_state(rules.edition.fails_on_errors, nodes, panics, awaits_answer);
@@ -52,21 +48,16 @@ impl RunContext {
         if self.setup.has_front_end {
             return;
         }
-        let answers = if self.setup.story.covers_native_nodes() {
+        let answers = if self.setup.story.tracks_native_nodes() {
             history.answers()
+        } else if history.is_empty() {
+            return;
         } else {
-            // For a plain `Story` in edition 1, only count the answers, and ignore an empty
-            // history.
-            if history.is_empty() {
-                return;
-            }
-            AnswerSummary {
-                answered: history.answered() as u64,
-                last_read: Some(Phase::Before),
-                ..AnswerSummary::default()
-            }
+            // A plain `Story` of edition 1 only counts its answers, and is assumed to have read at some time.
+            let answered = history.answered() as u64;
+            AnswerSummary { answered, last_read: Some(Phase::Before), ..AnswerSummary::default() }
         };
-        let outage = self.clients.calm_since().and_then(|calm| history.outage_since(calm));
+        let outage = self.clients.storm_ended_at().and_then(|end| history.outage_since(end));
         // A cluster test finds outages with its own probes, which the history may lack.
         let outage = if self.faults.has_workload() { None } else { outage };
         self.evidence.add_history(answers, history.has_read_after_fault(), outage);
@@ -75,14 +66,15 @@ impl RunContext {
     fn node_record(&self, node: NodeId) -> NodeRecord {
         let world = self.world;
         let name = world.name(node);
-        let subject = if self.clients.is_client(node) { ProcessKind::Client } else { ProcessKind::Node };
-        let mut process = Process::new(&name, &name, subject, self.clients.expectation(node));
+        let kind = if self.clients.is_client(node) { ProcessKind::Client } else { ProcessKind::Node };
+        // Each node is a role of its own.
+        let mut process = Process::new(&name, &name, kind, self.clients.expectation(node));
         process.node = Some(node);
-        process.starts = world.endings(node).into_iter().map(|ending| self.start(node, ending)).collect();
+        process.starts = world.endings(node).into_iter().map(|ending| self.execution(node, ending)).collect();
         NodeRecord {
             process,
             state: self.clients.program_state(node),
-            is_awaited: self.clients.is_observed(node),
+            is_awaited: self.clients.infers_role(node),
             is_in_storm: self.clients.has_role(node),
             is_damaged: self.faults.is_damaged(node),
             has_listened: self.clients.has_listened(node),
@@ -93,11 +85,14 @@ impl RunContext {
         }
     }
 
-    fn start(&self, node: NodeId, ending: Ending) -> Execution {
-        let prior_fault = match ending.had_disk_fault {
-            _ if ending.was_damaged && self.faults.was_damaged(node, ending.at) => Some(PriorFault::Damage),
-            true => Some(PriorFault::DiskError),
-            false => self.faults.member_list().was_leaving(node, ending.at).then_some(PriorFault::Removal),
+    /// Describes one execution of a node's program, with the fault that may explain its end.
+    fn execution(&self, node: NodeId, ending: Ending) -> Execution {
+        let prior_fault = if ending.was_damaged && self.faults.was_damaged(node, ending.at) {
+            Some(PriorFault::Damage)
+        } else if ending.had_disk_fault {
+            Some(PriorFault::DiskError)
+        } else {
+            self.faults.member_list().was_leaving(node, ending.at).then_some(PriorFault::Removal)
         };
         // If the program called `exit`, its error text begins with the exit status. Strip that.
         let error = ending.error.unwrap_or_default();
@@ -107,12 +102,7 @@ impl RunContext {
         end.stop_signal = ending.was_terminated.then_some(SIGTERM);
         // A program is allowed to exit after a disk fault.
         end.is_supervised = ending.had_disk_fault || self.clients.may_exit(node);
-        Execution {
-            at: ending.started_at,
-            lasted: ending.at - ending.started_at,
-            prior_fault,
-            end: Some(end),
-            ..Execution::default()
-        }
+        let lasted = ending.at - ending.started_at;
+        Execution { at: ending.started_at, lasted, prior_fault, end: Some(end), ..Execution::default() }
     }
 }

@@ -1,7 +1,7 @@
 //! The state of one run, which lies behind the user's `Stage`. Front ends reach it through `Stage::context`.
 //!
-//! It has three owners with private fields. Each calls only those to its right, and reads the inputs in `setup.rs` and
-//! the seed's conditions.
+//! The state is divided among three owners with private fields. Each calls only those to its right, and reads the
+//! inputs in `setup.rs` and the seed's conditions.
 //!
 //! ```text
 //! FaultControl ──► ClientTracker ──► RunEvidence
@@ -58,7 +58,7 @@ impl RunContext {
         Rc::new(Self { world, setup, settings: RefCell::default(), conditions, faults, clients, evidence })
     }
 
-    /// Returns the behaviour of this run, which differs if it replays an older finding.
+    /// Returns which newer behaviours are on. The replay of an older finding turns off those added since.
     pub fn switches(&self) -> FormatSwitches {
         self.setup.options.switches()
     }

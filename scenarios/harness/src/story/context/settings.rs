@@ -4,10 +4,11 @@
 use std::cell::Ref;
 use std::collections::BTreeMap;
 
-use super::RunContext;
+use super::{RunContext, RunSetup};
 use crate::story::starts::SharedStarts;
 use crate::support::RandomStream;
 
+#[derive(Clone)]
 pub(crate) struct DrawnSetting {
     pub(crate) values: Vec<String>,
     index: usize,
@@ -37,8 +38,8 @@ impl SeedPosition {
     /// Returns the index of the value that this position gets, for a setting with `count` values.
     fn assign(self, name: &str, count: usize) -> usize {
         // If a cycle is long enough for all values, start a new round with each cycle, so that it covers them all.
-        let place =
-            if count as u64 <= self.cycle { self.number % self.cycle } else { self.number } % count as u64;
+        let number = if count as u64 <= self.cycle { self.number % self.cycle } else { self.number };
+        let place = number % count as u64;
         // Shuffle the values in a way that depends only on the setting's name and the round.
         let key = name.bytes().fold(mix(self.number - place), |key, byte| mix(key ^ u64::from(byte)));
         let mut round: Vec<_> = (0..count).collect();
@@ -66,37 +67,30 @@ impl RunContext {
 
     /// Draws a setting whose values are given as reports show them, and returns the position of its value.
     pub fn setting_index(&self, name: &str, values: &[String]) -> usize {
-        let earlier = self
-            .settings
-            .borrow()
-            .get(name)
-            .map(|setting| (setting.values == values).then_some(setting.index));
-        if let Some(index) = earlier {
-            return index.unwrap_or_else(|| {
-                let witness = format!("the setting `{name}` is drawn from two different lists");
-                self.evidence.end_broken("each setting has a name of its own", witness);
-                0
-            });
+        let earlier = self.settings.borrow().get(name).cloned();
+        if let Some(earlier) = earlier {
+            if earlier.values == values {
+                return earlier.index;
+            }
+            let witness = format!("the setting `{name}` is drawn from two different lists");
+            self.evidence.end_broken("each setting has a name of its own", witness);
+            return 0;
         }
-        let assigned = self.assigned_index(name, values);
-        let index = self.pinned_index(name, values).unwrap_or(assigned);
+        let drawn = self.draw_index(name, values);
+        let index = self.pinned_index(name, values).unwrap_or(drawn);
         self.world.note(&format!("setting {name} = {}", values[index]));
         self.settings.borrow_mut().insert(name.to_owned(), DrawnSetting { values: values.to_vec(), index });
         index
     }
 
-    fn assigned_index(&self, name: &str, values: &[String]) -> usize {
-        let setup = &self.setup;
-        let rules = &setup.options.settings;
-        let turn = SeedPosition::of(
-            setup.random.get().seed,
-            if setup.shares_start.get() { setup.starts } else { None },
-        );
-        // This is `None` when an older finding is replayed, whose values were drawn at random.
-        let assigned = setup.options.switches().rotates_settings.then(|| turn.assign(name, values.len()));
-        // Both are values from a finding. `shrink` may change a recalled value, but not a kept one.
-        let [recalled, kept] = [&rules.recalled, &rules.kept].map(|all| {
-            let value = all.get(name)?;
+    /// Returns the position of the value that a replayed finding has stored, or else of the one that the round assigns.
+    fn draw_index(&self, name: &str, values: &[String]) -> usize {
+        let RunSetup { options, random, shares_start, starts, .. } = &*self.setup;
+        let position = SeedPosition::of(random.get().seed, if shares_start.get() { *starts } else { None });
+        // The replay of an older finding has no rounds, and draws its values at random.
+        let assigned = options.switches().rotates_settings.then(|| position.assign(name, values.len()));
+        let stored_index = |stored: &BTreeMap<String, String>| {
+            let value = stored.get(name)?;
             // Try the assigned index first, because the list may contain the same value several times.
             let index = assigned.into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
             if index.is_none() {
@@ -104,27 +98,33 @@ impl RunContext {
                     .note(format!("the finding has {name} = {value}, which the story no longer lists"));
             }
             index
-        });
-        // Reach the index by one random decision per increment, so that `shrink` can lower it by undoing a decision.
-        let stream = RandomStream::Setting(name).open(self.world);
-        let preset = recalled.or(assigned);
-        let moves_on = |index: &usize| {
-            let left = (values.len() - index) as u64;
-            preset.map_or_else(
-                || stream.below(left),
-                |preset| stream.preset_below(left, (*index < preset).into()),
-            ) > 0
         };
-        let decided = (0..values.len() - 1).take_while(moves_on).count();
-        kept.unwrap_or(decided)
+        // `shrink` may change a recalled value, but not a kept one.
+        let target = stored_index(&options.settings.recalled).or(assigned);
+        let kept = stored_index(&options.settings.kept);
+        // Reach the target by one decision per increment, so that `shrink` can lower the index by undoing a decision.
+        let stream = RandomStream::Setting(name).open(self.world);
+        let mut index = 0;
+        while index + 1 < values.len() {
+            let left = (values.len() - index) as u64;
+            let decision = match target {
+                Some(target) => stream.preset_below(left, u64::from(index < target)),
+                None => stream.below(left),
+            };
+            if decision == 0 {
+                break;
+            }
+            index += 1;
+        }
+        kept.unwrap_or(index)
     }
 
+    /// Returns the position of the value that `--setting` asks for.
     fn pinned_index(&self, name: &str, values: &[String]) -> Option<usize> {
-        let wanted = self.setup.options.settings.pinned.get(name)?.clone();
+        let wanted = self.setup.options.settings.pinned.get(name)?;
+        let position = |text: &String| values.iter().position(|value| value == text);
         // A Rust test formats its values with `Debug`, which puts strings in quotes.
-        let index = [wanted.clone(), format!("{wanted:?}")]
-            .iter()
-            .find_map(|text| values.iter().position(|value| value == text));
+        let index = position(wanted).or_else(|| position(&format!("{wanted:?}")));
         if index.is_none() {
             let witness =
                 format!("--setting: `{name}` has no value `{wanted}`, but only {}", values.join(", "));

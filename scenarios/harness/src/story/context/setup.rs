@@ -17,7 +17,7 @@ pub(crate) struct SeedAndSchedule {
     pub(crate) schedule: Schedule,
 }
 
-/// The inputs of a run. The two cells change once, when the run leaves its boot snapshot.
+/// The inputs of a run. `random` and `shares_start` change once, when the run leaves its boot snapshot.
 #[derive(Default)]
 pub(crate) struct RunSetup {
     pub(crate) random: Cell<SeedAndSchedule>,
@@ -30,7 +30,9 @@ pub(crate) struct RunSetup {
     pub(crate) story: crate::story::edition::StoryRules,
     /// Whether a front end, such as that of story files, has built the story and records the evidence itself.
     pub(crate) has_front_end: bool,
+    /// Whether this is the run of a seed, or one without faults to compare it with.
     pub(crate) pass: RunPass,
+    /// How many servers have answered clients in the rehearsal.
     pub(crate) role_counts: RoleCounts,
     /// Whether `--history` asks for an export of the run's history.
     pub(crate) wants_history: bool,

@@ -59,31 +59,31 @@ pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) 
 
 impl Decision {
     pub fn of_workload(report: &workloads::Report) -> Decision {
-        let violations = || report.anomalies.iter().filter(|anomaly| anomaly.is_violation);
-        let allowed =
-            report.anomalies.iter().filter(|anomaly| !anomaly.is_violation).map(|anomaly| FoundAnomaly {
-                kind: anomaly.kind,
-                cases: anomaly.values.len(),
-                sentence: anomaly.sentence.clone(),
-                operations: anomaly.operations.clone(),
-            });
+        let (violations, allowed): (Vec<_>, Vec<_>) =
+            report.anomalies.iter().partition(|anomaly| anomaly.is_violation);
+        let conclusion = match &report.verdict {
+            workloads::Verdict::Holds => CheckVerdict::Holds,
+            workloads::Verdict::Undecided(why) => CheckVerdict::Undecided(why.clone()),
+            workloads::Verdict::Violated => {
+                let lines: Vec<_> = violations.iter().copied().map(describe_anomaly).collect();
+                CheckVerdict::Violated(lines.join("\n"))
+            }
+        };
+        let summarize = |anomaly: &workloads::Anomaly| FoundAnomaly {
+            kind: anomaly.kind,
+            cases: anomaly.values.len(),
+            sentence: anomaly.sentence.clone(),
+            operations: anomaly.operations.clone(),
+        };
         let phenomena = report.phenomena.iter().copied().map(AnomalyClass::Isolation);
+        let kinds = violations.iter().map(|anomaly| AnomalyClass::Workload(anomaly.kind));
+        let cited = violations.first().map(|anomaly| anomaly.operations.clone());
         Decision {
-            conclusion: match &report.verdict {
-                workloads::Verdict::Holds => CheckVerdict::Holds,
-                workloads::Verdict::Undecided(why) => CheckVerdict::Undecided(why.clone()),
-                workloads::Verdict::Violated => {
-                    CheckVerdict::Violated(violations().map(describe_anomaly).collect::<Vec<_>>().join("\n"))
-                }
-            },
-            classes: phenomena
-                .chain(violations().map(|anomaly| AnomalyClass::Workload(anomaly.kind)))
-                .collect(),
-            allowed: allowed.collect(),
+            conclusion,
+            classes: phenomena.chain(kinds).collect(),
+            allowed: allowed.into_iter().map(summarize).collect(),
             remarks: report.remarks.clone(),
-            contradiction: Contradiction::among(
-                violations().next().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
-            ),
+            contradiction: Contradiction::among(cited.unwrap_or_default()),
             entries: Vec::new(),
         }
     }
@@ -107,8 +107,8 @@ pub fn describe_anomaly(anomaly: &workloads::Anomaly) -> String {
 fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames, budget: Budget) -> Decision {
     let model = Kv::default();
     let explainer = Explainer::new(&model, history).clients(clients.clone());
-    let violated = |why, named| Decision {
-        contradiction: Contradiction::among(named),
+    let violated = |why, cited| Decision {
+        contradiction: Contradiction::among(cited),
         ..CheckVerdict::Violated(why).into()
     };
     // Sequential consistency implies the guarantees, whose violations have the shorter explanations.
@@ -127,16 +127,9 @@ fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames, budg
             CheckVerdict::Undecided(why.after(explored)).into()
         }
         consistency::Verdict::Violated { explained, waiting } => {
-            let names = waiting
-                .iter()
-                .take(MAX_LISTED)
-                .map(|index| explainer.name(*index))
-                .collect::<Vec<_>>()
-                .join(", ");
-            violated(
-                format!("after {} operations, no session can continue: {names}", explained.len()),
-                waiting,
-            )
+            let names: Vec<_> = waiting.iter().take(MAX_LISTED).map(|index| explainer.name(*index)).collect();
+            let (count, names) = (explained.len(), names.join(", "));
+            violated(format!("after {count} operations, no session can continue: {names}"), waiting)
         }
     }
 }

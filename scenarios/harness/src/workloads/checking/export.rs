@@ -44,30 +44,27 @@ pub struct HistoryNote {
     pub unsorted_scan: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storm_ended_at: Option<u64>,
-    /// The other rules, as arguments of `stormglass check`. Older files have them only after [`Self::COMMAND`], if at
-    /// all.
+    /// The other rules, as arguments of `stormglass check`. Older files have them at most after [`Self::COMMAND`].
     #[serde(default)]
     pub arguments: Vec<String>,
-    /// The name for each client number in the lines. The names are here because `check` refuses unknown fields in a
-    /// line.
+    /// The name for each client number in the lines, since `check` refuses unknown fields in a line.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clients: BTreeMap<String, String>,
 }
 
-pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &CheckContext) -> String {
+/// Returns the text of the file.
+pub(crate) fn write(history: &Recorder, rules: &CheckRules, context: &CheckContext) -> String {
     let WrongScans { extra_entry, unsorted } = WrongScans::of(history);
     let mut note = HistoryNote {
-        complete: circumstances.completeness != Completeness::Unfinished,
-        operations: 0,
-        may_lag: circumstances.completeness != Completeness::Settled,
-        final_reads: BTreeMap::new(),
-        final_from: circumstances.final_from,
+        complete: context.is_complete(),
+        may_lag: context.completeness != Completeness::Settled,
+        final_from: context.final_from,
         allow: rules.allowed(),
         extra_entry,
         unsorted_scan: unsorted,
-        storm_ended_at: circumstances.storm_ended_at,
+        storm_ended_at: context.storm_ended_at,
         arguments: rules.arguments(),
-        clients: BTreeMap::new(),
+        ..HistoryNote::default()
     };
     // In this format, the lines identify clients by number.
     if rules.has_typed_format {
@@ -75,9 +72,9 @@ pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Chec
     }
     let mut lines = String::new();
     for operation in rules.convert(&history.operations).iter() {
-        let is_listed = operation.is_final && !rules.has_typed_format;
-        if let Some(client) = history.clients.get(operation.client)
-            && is_listed
+        if operation.is_final
+            && !rules.has_typed_format
+            && let Some(client) = history.clients.get(operation.client)
         {
             note.final_reads.entry(client.to_owned()).or_default().insert(operation.call);
         }
@@ -102,11 +99,8 @@ impl HistoryNote {
             self.arguments.iter().map(|argument| shell_word(argument)).collect::<Vec<_>>().join(" ");
         let arguments = printable(&arguments).replace('\n', " ");
         let note = serde_json::json!(self);
-        format!(
-            "{HISTORY_HEADER}{}, virtual nanoseconds\n#: {note}\n{}{arguments}\n{lines}",
-            Self::FORMAT,
-            Self::COMMAND
-        )
+        let (format, command) = (Self::FORMAT, Self::COMMAND);
+        format!("{HISTORY_HEADER}{format}, virtual nanoseconds\n#: {note}\n{command}{arguments}\n{lines}")
     }
 
     pub(crate) fn name_clients(&mut self, names: &ClientNames) {
@@ -148,7 +142,9 @@ impl HistoryNote {
             return Ok(());
         }
         let ParsedOp { client, mut operation } = line::parse(failed.unwrap_or(line))?;
-        if let Some(at) = failed.and(operation.returned_at()) {
+        if failed.is_some()
+            && let Some(at) = operation.returned_at()
+        {
             operation.outcome = Outcome::Failed { at };
         }
         operation.client = history.number_from_file(self.clients.get(&client).unwrap_or(&client));

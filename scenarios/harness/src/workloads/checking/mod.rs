@@ -46,11 +46,16 @@ pub enum Completeness {
 pub struct CheckContext {
     pub(crate) completeness: Completeness,
     pub(crate) storm_ended_at: Option<u64>,
-    /// The time from which reads show the final state, even if some have no answer. If `None`, it is inferred from the
-    /// history.
+    /// The time from which reads show the final state, even if some have no answer. By default it is inferred.
     pub(crate) final_from: Option<u64>,
     /// The mistakes of scans that an exported history notes in its header, since it stores each scan as single gets.
     pub(crate) wrong_scans: WrongScans,
+}
+
+impl CheckContext {
+    fn is_complete(&self) -> bool {
+        self.completeness != Completeness::Unfinished
+    }
 }
 
 impl From<Completeness> for CheckContext {
@@ -74,63 +79,77 @@ pub struct CheckResult {
     pub(crate) dispute: Option<Dispute>,
 }
 
-/// Checks a history. `checker` gets its operations in the form that it reads.
+/// Checks a history: first with `checker`, and then for what that cannot see, in the final reads and the scans.
 pub fn check(
     history: &Recorder,
     rules: &CheckRules,
-    circumstances: &CheckContext,
+    context: &CheckContext,
     checker: &mut dyn FnMut(&[Operation]) -> Decision,
 ) -> CheckResult {
-    let is_complete = circumstances.completeness != Completeness::Unfinished;
-    if rules.needs_complete_history() && !is_complete {
+    if rules.needs_complete_history() && !context.is_complete() {
         return CheckResult::default();
     }
     let converted = rules.convert(&history.operations);
     let mut checked = Cow::Borrowed(&*converted);
-    if !checked.iter().all(|op| rules.checks(op)) {
-        checked.to_mut().retain(|op| rules.checks(op));
+    if !checked.iter().all(|op| rules.is_for_checker(op)) {
+        checked.to_mut().retain(|op| rules.is_for_checker(op));
     }
     let mut decision = checker(&checked);
-    let has_scans = rules.model() == Some(ModelName::Kv) && rules.claims_linearizability();
-    // The dispute is what a run's report shows of a violation. A history from a file has no such report.
-    let mut dispute = None;
-    if let CheckVerdict::Violated(witness) = &decision.conclusion
-        && rules.producer != Producer::File
-    {
-        let named = std::mem::take(&mut decision.contradiction).described_by(witness);
-        if has_scans {
-            decision.remarks.extend(scans::remark_on_parts(&named.operations, &checked));
-        }
-        // Untyped operations would treat a list as a set, so use the model's view of them, which keeps the order.
-        let is_list = rules.model() == Some(ModelName::AppendList) && decision.entries.len() == checked.len();
-        dispute = Some(match is_list {
-            true => Dispute::new(&decision.entries, named),
-            false => Dispute::of_workload(&rules.as_reads_and_writes(&checked), named),
-        });
-    }
-    // `Failed` is a failure in the checker's own words, such as that of an invalid operation.
+    let dispute = dispute_of(&mut decision, &checked, rules);
+    // The checker could not read an operation, for example.
     let is_unusable = matches!(decision.conclusion, CheckVerdict::Failed(_));
-    let final_from =
-        circumstances.final_from.or_else(|| final_reads_from(&history.operations, circumstances));
-    let mut assessment = CheckResult { dispute, ..CheckResult::of(decision, rules, final_from) };
+    let final_from = context.final_from.or_else(|| final_reads_from(&history.operations, context));
+    let mut result = CheckResult { dispute, ..CheckResult::of(decision, rules, final_from) };
     if is_unusable {
-        return assessment;
+        return result;
     }
-    assessment.read_back(&converted, &history.clients, rules, circumstances.completeness);
+    result.read_back(&converted, &history.clients, rules, context.completeness);
     if rules.model() == Some(ModelName::Kv) {
-        assessment.further.extend(WrongScans::of(history).or(&circumstances.wrong_scans).failures(rules));
+        result.further.extend(WrongScans::of(history).or(&context.wrong_scans).failures(rules));
     }
-    if has_scans && assessment.failures.is_empty() {
-        scans::check_atomicity(&checked, &history.clients, rules, &mut assessment);
+    if rules.is_linearizable_kv() && result.failures.is_empty() {
+        scans::check_atomicity(&checked, &history.clients, rules, &mut result);
     }
     // That the checker is undecided adds nothing if the run ended early, or has a violation anyway.
-    if !is_complete || assessment.further.iter().any(|failure| failure.verdict == Verdict::Safety) {
-        assessment.failures.retain(|failure| failure.verdict != Verdict::Undecided);
+    if !context.is_complete() || result.further.iter().any(|failure| failure.verdict == Verdict::Safety) {
+        result.failures.retain(|failure| failure.verdict != Verdict::Undecided);
     }
-    assessment
+    result
+}
+
+/// Returns what a run's report shows of a violation. Adds a remark to `decision` if its witness cites a part of a scan.
+fn dispute_of(decision: &mut Decision, checked: &[Operation], rules: &CheckRules) -> Option<Dispute> {
+    let CheckVerdict::Violated(witness) = &decision.conclusion else { return None };
+    // A history from a file has no report.
+    if rules.producer == Producer::File {
+        return None;
+    }
+    let contradiction = std::mem::take(&mut decision.contradiction).with_headline_of(witness);
+    if rules.is_linearizable_kv() {
+        decision.remarks.extend(scans::remark_on_parts(&contradiction.operations, checked));
+    }
+    // Untyped operations would treat a list as a set, so use the model's view of them, which keeps the order.
+    if rules.model() == Some(ModelName::AppendList) && decision.entries.len() == checked.len() {
+        return Some(Dispute::new(&decision.entries, contradiction));
+    }
+    Some(Dispute::of_workload(&rules.as_reads_and_writes(checked), contradiction))
 }
 
 impl CheckRules {
+    fn is_linearizable_kv(&self) -> bool {
+        self.model() == Some(ModelName::Kv) && self.claims_linearizability()
+    }
+
+    /// Returns whether final reads may lack acknowledged writes in this way, `Lost` or `Diverged`.
+    fn tolerates(&self, kind: Kind, completeness: Completeness) -> bool {
+        let may_lag = completeness == Completeness::MayLag && !self.forbid.contains(&Kind::Diverged);
+        // Fork-linearizability allows a server to show its clients different views forever.
+        let may_diverge = may_lag || self.level == Level::ForkLinearizable;
+        self.allow.contains(&Kind::Lost)
+            || self.allow.contains(&kind)
+            || kind == Kind::Diverged && may_diverge
+    }
+
     /// Converts operations to the form that their checker reads. Those that have this form stay as they are.
     pub fn convert<'a>(&self, history: &'a [Operation]) -> Cow<'a, [Operation]> {
         match (self.own_workload(), self.model()) {
@@ -144,7 +163,7 @@ impl CheckRules {
     /// it is such an operation. The checker validates all others.
     pub fn validate(&self, operation: &Operation) -> Result<bool, String> {
         match (self.own_workload(), self.model()) {
-            (Some(Workload::Kafka), _) if logs::names_its_log(operation) => _ = logs::messages(operation)?,
+            (Some(Workload::Kafka), _) if logs::has_log_key(operation) => _ = logs::messages(operation)?,
             (_, Some(ModelName::Kv)) if scans::spans_keys(operation) => scans::validate(operation)?,
             _ => return Ok(false),
         }
@@ -152,23 +171,18 @@ impl CheckRules {
     }
 
     fn as_reads_and_writes<'a>(&self, converted: &'a [Operation]) -> Cow<'a, [Operation]> {
-        if self.own_workload() == Some(Workload::Kafka) {
-            logs::as_sets(converted).into()
-        } else {
-            converted.into()
-        }
+        let has_logs = self.own_workload() == Some(Workload::Kafka);
+        if has_logs { logs::as_sets(converted).into() } else { converted.into() }
     }
 }
 
 impl CheckResult {
     fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Self {
         let mut failures = decision.failures(rules, final_from);
-        if rules.producer == Producer::StoryFile {
+        for failure in &mut failures {
             // Older findings and known failures have a read of a refused write as `unexpected`.
-            for failure in
-                failures.iter_mut().filter(|failure| failure.identity == identity_of(Kind::AbortedRead))
-            {
-                failure.former = Some(identity_of(Kind::Unexpected));
+            if rules.producer == Producer::StoryFile && failure.identity == signature_of(Kind::AbortedRead) {
+                failure.former = Some(signature_of(Kind::Unexpected));
             }
         }
         let Decision { allowed, remarks, .. } = decision;
@@ -176,7 +190,8 @@ impl CheckResult {
         Self { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
     }
 
-    /// Compares the final reads of a converted history with its acknowledged writes.
+    /// Compares the final reads of a converted history with its acknowledged writes. What they lack becomes an allowed
+    /// anomaly or a further failure, unless the checker has reported it already.
     pub fn read_back(
         &mut self,
         history: &[Operation],
@@ -188,69 +203,59 @@ impl CheckResult {
             return;
         }
         let history = &*rules.as_reads_and_writes(history);
-        let Some(anomaly) = rules.due_writes(history).and_then(|due| read_back::find(&due, history, clients))
-        else {
-            return;
-        };
-        let [lost, found] = [Kind::Lost, anomaly.kind].map(identity_of);
+        let Some(due) = rules.due_writes(history) else { return };
+        let Some(anomaly) = read_back::find(&due, history, clients) else { return };
+        let signature = signature_of(anomaly.kind);
         // The checks of sets call an element lost if the last read lacks it, even if another replica has it.
-        if let Some(coarse) =
-            self.failures.iter_mut().find(|failure| failure.identity == lost && found != lost)
+        if anomaly.kind == Kind::Diverged
+            && let Some(lost) =
+                self.failures.iter_mut().find(|failure| failure.identity == signature_of(Kind::Lost))
         {
-            *coarse = coarse.clone().refined(found.clone());
+            *lost = lost.clone().refined(signature.clone());
         }
-        // Fork-linearizability allows a server to show its clients different views forever.
-        let may_differ = completeness == Completeness::MayLag && !rules.forbid.contains(&Kind::Diverged)
-            || rules.level == Level::ForkLinearizable;
-        let is_allowed = rules.allow.iter().any(|kind| [Kind::Lost, anomaly.kind].contains(kind))
-            || anomaly.kind == Kind::Diverged && may_differ;
-        if is_allowed {
-            let is_new = self.allowed.iter().all(|other| other.kind != anomaly.kind);
-            self.allowed.extend(is_new.then_some(anomaly));
+        if rules.tolerates(anomaly.kind, completeness) {
+            if self.allowed.iter().all(|other| other.kind != anomaly.kind) {
+                self.allowed.push(anomaly);
+            }
             return;
         }
         self.allowed.retain(|other| other.kind != anomaly.kind);
-        if self.failures.iter().chain(&self.further).all(|failure| failure.identity != found) {
-            let mut failure = rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(found);
-            if anomaly.kind == Kind::Diverged && rules.producer != Producer::RustTest {
-                // Earlier versions reported only the checker's violation, so files of known failures list only that.
-                let violation = self.failures.iter().find(|failure| failure.verdict == Verdict::Safety);
-                failure.former =
-                    violation.map(|failure| failure.former.as_ref().unwrap_or(&failure.identity).clone());
-            }
-            self.further.push(failure);
-            self.dispute.get_or_insert_with(|| {
-                Dispute::of_workload(
-                    history,
-                    Contradiction::among(anomaly.operations).described_by(&anomaly.sentence),
-                )
-            });
-            self.is_decided = true;
+        if self.failures.iter().chain(&self.further).any(|failure| failure.identity == signature) {
+            return;
         }
+        let mut failure = rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(signature);
+        if anomaly.kind == Kind::Diverged && rules.producer != Producer::RustTest {
+            // Earlier versions reported only the checker's violation, so files of known failures list only that.
+            let violation = self.failures.iter().find(|failure| failure.verdict == Verdict::Safety);
+            failure.former =
+                violation.map(|failure| failure.former.as_ref().unwrap_or(&failure.identity).clone());
+        }
+        self.further.push(failure);
+        let contradiction = Contradiction::among(anomaly.operations).with_headline_of(&anomaly.sentence);
+        self.dispute.get_or_insert_with(|| Dispute::of_workload(history, contradiction));
+        self.is_decided = true;
     }
 }
 
-fn identity_of(kind: Kind) -> FailureSignature {
+fn signature_of(kind: Kind) -> FailureSignature {
     FailureSignature::Anomaly { class: kind.to_string() }
 }
 
 /// Returns the time from which reads show the final state. There is none while a client still waits
 /// for a final read, since its replica may have what the others lack.
-fn final_reads_from(history: &[Operation], circumstances: &CheckContext) -> Option<u64> {
-    let is_complete = circumstances.completeness != Completeness::Unfinished;
-    let mut reads = history.iter().filter(|op| op.is_final);
-    let is_answered: BTreeMap<u64, bool> =
-        reads.clone().map(|read| (read.client, read.answer().is_some())).collect_by_insert();
-    match reads.next() {
-        Some(first) => {
-            (is_complete || is_answered.into_values().all(|answered| answered)).then_some(first.call)
-        }
-        // No read is marked as final. Use the end of the storm if a call follows it, or else that of the last write.
-        None if is_complete => {
-            let is_followed = |end: &u64| history.iter().any(|op| op.call >= *end);
-            let last_write = history.iter().filter(|op| changes(op)).filter_map(|op| op.returned_at()).max();
-            circumstances.storm_ended_at.filter(is_followed).or(last_write.map(|end| end.saturating_add(1)))
-        }
-        None => None,
+fn final_reads_from(history: &[Operation], context: &CheckContext) -> Option<u64> {
+    let finals = || history.iter().filter(|op| op.is_final);
+    if let Some(first) = finals().next() {
+        let is_last_answered: BTreeMap<u64, bool> =
+            finals().map(|read| (read.client, read.answer().is_some())).collect_by_insert();
+        let have_all_answered = is_last_answered.into_values().all(|is_answered| is_answered);
+        return (context.is_complete() || have_all_answered).then_some(first.call);
     }
+    if !context.is_complete() {
+        return None;
+    }
+    // No read is marked as final. Use the end of the storm if a call follows it, or else that of the last write.
+    let is_followed = |end: &u64| history.iter().any(|op| op.call >= *end);
+    let last_write = history.iter().filter(|op| changes(op)).filter_map(|op| op.returned_at()).max();
+    context.storm_ended_at.filter(is_followed).or(last_write.map(|end| end.saturating_add(1)))
 }

@@ -19,7 +19,7 @@ use crate::history::line::has_output;
 use crate::history::{CheckRules, IndexedOp, Recorder, ScanRule};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
 use crate::workloads::kv::{KvOperation, for_model};
-use crate::workloads::store::{MAX_SCANNED, keys_of};
+use crate::workloads::store::{MAX_SCANNED, scanned_keys};
 
 const RANGE_CLAIM: &str = "a scan returns only keys of its range, and each at most once";
 const SORTED_CLAIM: &str = "a scan returns its keys in ascending order";
@@ -31,11 +31,8 @@ pub(crate) fn spans_keys(operation: &Operation) -> bool {
 
 /// Returns the pairs of a key and a value that a scan has found.
 fn entries(scan: &Operation) -> impl Iterator<Item = &[Value; 2]> {
-    scan.answer()
-        .and_then(Value::items)
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| entry.items()?.first_chunk())
+    let entries = scan.answer().and_then(Value::items).unwrap_or_default();
+    entries.iter().filter_map(|entry| entry.items()?.first_chunk())
 }
 
 /// Checks the form of a scan or a clear whose answer a client has printed.
@@ -43,7 +40,7 @@ pub(crate) fn validate(operation: &Operation) -> Result<(), String> {
     let is_entry = |entry: &Value| matches!(entry.items(), Some([Value::Int(0..), Value::Text(_), ..]));
     match operation.answer() {
         _ if operation.f == "clear" => Ok(()),
-        _ if keys_of(operation).is_none() => {
+        _ if scanned_keys(operation).is_none() => {
             Err(format!("expected the numbers \"from\" and \"to\", at most {MAX_SCANNED} apart"))
         }
         // Go prints an empty list like this.
@@ -73,7 +70,7 @@ pub(crate) fn split_by_key(history: &[Operation]) -> Cow<'_, [Operation]> {
         };
         match &*whole.f {
             "scan" if whole.answer().is_some() => {
-                parts.extend(keys_of(whole).iter().flatten().map(|key| part("get", key)))
+                parts.extend(scanned_keys(whole).iter().flatten().map(|key| part("get", key)))
             }
             "clear" if !whole.has_failed() => parts.extend(all_keys.values().map(|key| part("delete", key))),
             "scan" | "clear" => {}
@@ -87,11 +84,11 @@ fn are_of_one_operation(one: &Operation, other: &Operation) -> bool {
     one.client == other.client && one.call == other.call
 }
 
-/// Returns a remark for a witness that names a part.
-pub(crate) fn remark_on_parts(named: &[usize], parts: &[Operation]) -> Option<String> {
+/// Returns a remark for a witness that cites a part.
+pub(crate) fn remark_on_parts(cited: &[usize], parts: &[Operation]) -> Option<String> {
     let is_part = |one: &Operation| parts.iter().filter(|other| are_of_one_operation(one, other)).count() > 1;
     let remark = "a scan appears here as a read of one of its keys, and a clear as a delete";
-    named.iter().filter_map(|index| parts.get(*index)).any(is_part).then(|| remark.to_owned())
+    cited.iter().filter_map(|index| parts.get(*index)).any(is_part).then(|| remark.to_owned())
 }
 
 /// Descriptions of the first scan with an extra key and the first with unsorted keys. The gets into which a scan is
@@ -106,31 +103,26 @@ impl WrongScans {
     pub(crate) fn of(history: &Recorder) -> WrongScans {
         let mut wrong = WrongScans::default();
         for scan in history.operations.iter().filter(|op| op.f == "scan") {
-            let (Some(keys), Some([from, to])) = (keys_of(scan), scan.value.items()) else { continue };
-            let name = || {
-                format!(
-                    "{}'s scan of {}..{}",
-                    history.clients.show(scan.client),
-                    canonical(from),
-                    canonical(to)
-                )
-            };
+            let (Some(keys), Some([from, to])) = (scanned_keys(scan), scan.value.items()) else { continue };
+            let client = history.clients.show(scan.client);
+            let name = format!("{client}'s scan of {}..{}", canonical(from), canonical(to));
+            // The positions in `keys` of the entries so far.
             let mut found = Vec::new();
             for [key, _] in entries(scan) {
-                let Some(index) =
-                    keys.iter().position(|value| value == key).filter(|index| !found.contains(index))
-                else {
-                    wrong
-                        .extra_entry
-                        .get_or_insert_with(|| format!("{} has an extra entry for the key {key}", name()));
+                let position = keys.iter().position(|in_range| in_range == key);
+                let Some(position) = position.filter(|position| !found.contains(position)) else {
+                    let witness = format!("{name} has an extra entry for the key {key}");
+                    wrong.extra_entry.get_or_insert(witness);
                     continue;
                 };
-                if let Some(&previous) = found.last().filter(|previous| **previous > index) {
-                    wrong.unsorted.get_or_insert_with(|| {
-                        format!("{} has the key {key} after {}", name(), keys[previous])
-                    });
+                if let Some(&previous) = found.last()
+                    && previous > position
+                {
+                    wrong
+                        .unsorted
+                        .get_or_insert(format!("{name} has the key {key} after {}", keys[previous]));
                 }
-                found.push(index);
+                found.push(position);
             }
         }
         wrong
@@ -154,76 +146,73 @@ fn failure(claim: &str, witness: String) -> Failure {
     Failure::new(Verdict::Safety, Violation::new(ViolationKind::Claim.name(), claim, witness))
 }
 
-/// Checks that scans are atomic, if the rules require it. Each key must be linearizable by itself.
+/// Checks that scans are atomic, if the rules require it. The caller has found each key linearizable by itself.
 ///
-/// A key that no client writes during a scan has one value throughout, so its get is checked separately. The scan's
-/// other gets form one atomic *batch*. Only keys that batches connect are searched together.
+/// It searches for a linearization again, in which each *batch* of parts takes effect at one instant. Only the keys
+/// that batches connect are searched together.
 pub(crate) fn check_atomicity(
     parts: &[Operation],
     clients: &ClientNames,
     rules: &CheckRules,
-    assessment: &mut CheckResult,
+    result: &mut CheckResult,
 ) {
     if !rules.scans.contains(&ScanRule::Atomic) {
         return;
     }
     let typed: Vec<_> = parts.iter().map(for_model).collect();
-    let index = HistoryIndex::new(&IndexedOp::all_of(&Kv::default(), &typed));
-    let is_kept = relevant_operations(&typed);
-    // Whether a write of its key may take effect during this get.
-    let is_contested = |at: &usize| {
-        let get = &typed[*at];
-        let writes = index.keys.get(&Some(get.input.key().clone())).into_iter().flat_map(|key| &key.writes);
-        let mut writes = writes.filter(|write| is_kept[write.operation]);
-        writes.any(|write| {
-            write.span.call <= get.returned_at().unwrap_or(NEVER) && get.call <= write.visible_at
-        })
+    let batches = batches(parts, &typed);
+    let as_operation = |batch: &Vec<usize>| {
+        let KvOperation { client, call, ref returned, .. } = typed[batch[0]];
+        let returned = returned.as_ref().map(|returned| Returned { at: returned.at, output: () });
+        checker::Operation { client, input: batch.clone(), call, returned }
     };
-    let mut batches = Vec::<Vec<usize>>::new();
-    let kept: Vec<_> = (0..parts.len()).filter(|at| is_kept[*at]).collect();
-    for whole in
-        kept.chunk_by(|one, next| parts[*one].f == "get" && are_of_one_operation(&parts[*one], &parts[*next]))
-    {
-        let (together, alone): (Vec<usize>, Vec<usize>) =
-            whole.iter().copied().partition(|at| whole.len() > 1 && is_contested(at));
-        batches
-            .extend(alone.into_iter().map(|at| vec![at]).chain([together]).filter(|batch| !batch.is_empty()));
-    }
     for keys in connected_keys(&batches, &typed) {
-        let batch = |parts: &'_ Vec<usize>| {
-            let KvOperation { client, call, ref returned, .. } = typed[parts[0]];
-            checker::Operation {
-                client,
-                input: parts.clone(),
-                call,
-                returned: returned.as_ref().map(|returned| Returned { at: returned.at, output: () }),
-            }
-        };
-        let history: Vec<_> = batches
-            .iter()
-            .filter(|batch| keys.contains(&&**typed[batch[0]].input.key()))
-            .map(batch)
-            .collect();
+        let of_keys = batches.iter().filter(|batch| keys.contains(&typed[batch[0]].input.key().as_str()));
+        let history: Vec<_> = of_keys.map(as_operation).collect();
         let model = SeveralKeys { keys, parts: &typed };
         match checker::check(&model, &history, Budget::default()) {
             checker::Verdict::Linearizable { .. } => {}
             checker::Verdict::Undecided { explored, why } => {
-                assessment.failures =
-                    vec![rules.undecided(&format!(
-                        "it is unknown whether scans are atomic: {}",
-                        why.after(explored)
-                    ))];
+                let why = format!("it is unknown whether scans are atomic: {}", why.after(explored));
+                result.failures = vec![rules.undecided(&why)];
             }
             checker::Verdict::NotLinearizable(found) => {
                 let sentence =
                     checker::Explainer::new(&model, &history).clients(clients.clone()).explain(&found);
-                assessment.further.push(failure(ATOMIC_CLAIM, sentence));
-                let named = found.operations.iter().flat_map(|at| &history[*at].input).copied().collect();
-                assessment.dispute = Some(Dispute::of_workload(parts, Contradiction::among(named)));
+                result.further.push(failure(ATOMIC_CLAIM, sentence));
+                let cited = found.operations.iter().flat_map(|at| &history[*at].input).copied().collect();
+                result.dispute = Some(Dispute::of_workload(parts, Contradiction::among(cited)));
                 return;
             }
         }
     }
+}
+
+/// Groups the indices of the relevant parts into batches. The gets of a scan form one batch, except those whose key no
+/// client writes meanwhile: it has one value throughout, so its get is a batch by itself, as any other operation is.
+fn batches(parts: &[Operation], typed: &[KvOperation]) -> Vec<Vec<usize>> {
+    let index = HistoryIndex::new(&IndexedOp::all_of(&Kv::default(), typed));
+    let is_kept = relevant_operations(typed);
+    let overlaps_write = |get: &KvOperation| {
+        let Some(key) = index.keys.get(&Some(get.input.key().clone())) else { return false };
+        let end = get.returned_at().unwrap_or(NEVER);
+        let mut writes = key.writes.iter().filter(|write| is_kept[write.operation]);
+        writes.any(|write| write.span.call <= end && get.call <= write.visible_at)
+    };
+    let are_of_one_scan = |one: &usize, next: &usize| {
+        parts[*one].f == "get" && are_of_one_operation(&parts[*one], &parts[*next])
+    };
+    let kept: Vec<_> = (0..parts.len()).filter(|at| is_kept[*at]).collect();
+    let mut batches = Vec::new();
+    for whole in kept.chunk_by(are_of_one_scan) {
+        let (together, alone): (Vec<usize>, Vec<usize>) =
+            whole.iter().copied().partition(|at| whole.len() > 1 && overlaps_write(&typed[*at]));
+        batches.extend(alone.into_iter().map(|at| vec![at]));
+        if !together.is_empty() {
+            batches.push(together);
+        }
+    }
+    batches
 }
 
 /// Says which operations the search needs. Each write of unknown outcome doubles its states, so those that no client
@@ -282,11 +271,8 @@ impl Model for SeveralKeys<'_> {
     fn step(&self, state: &Self::State, batch: &Vec<usize>, reply: Option<&()>) -> Next<Self::State> {
         let mut state = state.clone();
         for part in batch.iter().map(|at| &self.parts[*at]) {
-            let key = self
-                .keys
-                .iter()
-                .position(|key| part.input.key() == key)
-                .expect("a batch is within its group");
+            let key = self.keys.iter().position(|key| part.input.key() == key);
+            let key = key.expect("a batch is within its group");
             let Next::One(next) = Kv::default().step(&state[key], &part.input, reply.and(part.output()))
             else {
                 return Next::Nowhere;
@@ -307,22 +293,15 @@ impl Model for SeveralKeys<'_> {
 
     fn describe(&self, batch: &Vec<usize>, _: Option<&()>) -> Phrase {
         let phrase = |at: &usize| Kv::default().describe(&self.parts[*at].input, self.parts[*at].output());
-        match &batch[..] {
-            [only] => phrase(only),
-            _ => Phrase {
-                verb: "scan",
-                past: "scanned",
-                rest: batch.iter().map(|at| phrase(at).rest).collect::<Vec<_>>().join(", "),
-            },
+        if let [only] = &batch[..] {
+            return phrase(only);
         }
+        let gets: Vec<_> = batch.iter().map(|at| phrase(at).rest).collect();
+        Phrase { verb: "scan", past: "scanned", rest: gets.join(", ") }
     }
 
     fn show(&self, _: Option<&str>, state: &Self::State) -> String {
-        self.keys
-            .iter()
-            .zip(state)
-            .map(|(key, value)| Kv::default().show(Some(key), value))
-            .collect::<Vec<_>>()
-            .join(", ")
+        let shown = self.keys.iter().zip(state).map(|(key, value)| Kv::default().show(Some(key), value));
+        shown.collect::<Vec<_>>().join(", ")
     }
 }

@@ -1,6 +1,7 @@
 //! Owns the clients of a run, and what the story expects of each node.
 //!
-//! `Stage` starts its clients here. `roles.rs` decides which other nodes are clients, and `waiting.rs` waits for them.
+//! A client is either a *task* that `Stage::client` starts here, or a *process*: the main program of a node that the
+//! story has created. `roles.rs` decides which nodes are clients, and `waiting.rs` waits for them.
 
 mod roles;
 mod waiting;
@@ -38,28 +39,34 @@ pub struct ClientTracker {
 #[derive(Default)]
 struct TrackerState {
     tasks: Vec<ClientTask>,
-    describe_wait: Vec<DescribeWait>,
+    wait_describers: Vec<DescribeWait>,
+    /// The nodes that the story has declared as servers and as clients, for example by passing them to a storm.
     servers: Vec<NodeId>,
     clients: Vec<NodeId>,
     /// The nodes that are not meant to finish.
     indefinite: Vec<NodeId>,
     /// The nodes that may exit without failing the run.
-    supervised: Vec<NodeId>,
+    may_exit: Vec<NodeId>,
     /// The clients that the story itself has started, in addition to those of a cluster test.
-    administrators: Vec<NodeId>,
-    /// The nodes created by `Stage::client` whose client task has completed.
+    story_clients: Vec<NodeId>,
+    /// The nodes whose client task has completed.
     finished: Vec<NodeId>,
-    /// In edition 2, the number of answers that clients had received when the latest storm ended.
-    answers_at_calm: Option<u64>,
-    /// The time at which the latest storm ended. It is only recorded in edition 2.
-    calm_since: Option<Duration>,
+    /// The end of the latest storm. It is only recorded from edition 2 on.
+    storm_end: Option<StormEnd>,
     /// The time since which every step has been skipped because `shrink` removed it. `None` if the latest step ran.
     steps_removed_since: Option<Duration>,
     /// The time from which timeouts count: when an unfair schedule was replaced, or a deliberate pause ends.
-    fair_from: Duration,
+    timeouts_from: Duration,
     /// The end of the latest pause between two steps of a client.
     paused_until: Duration,
     longest_wait: Option<Duration>,
+}
+
+#[derive(Clone, Copy)]
+struct StormEnd {
+    at: Duration,
+    /// The number of messages that clients had received by then.
+    answers: u64,
 }
 
 struct ClientTask {
@@ -71,15 +78,14 @@ struct ClientTask {
 impl TrackerState {
     /// Polls the first unfinished client, so that its end wakes the caller. Is ready if all have finished.
     fn poll_clients(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let node = self.unfinished_clients().next().map(|client| client.node);
+        let node = self.unfinished_tasks().next().map(|client| client.node);
         let client = self.tasks.iter_mut().find(|client| Some(client.node) == node);
         client.map_or(Poll::Ready(()), |client| Pin::new(&mut client.task).poll(cx).map(drop))
     }
 
-    fn unfinished_clients(&self) -> impl Iterator<Item = &ClientTask> {
-        self.tasks
-            .iter()
-            .filter(|client| !client.task.is_finished() && !self.indefinite.contains(&client.node))
+    fn unfinished_tasks(&self) -> impl Iterator<Item = &ClientTask> {
+        let must_finish = |client: &ClientTask| !self.indefinite.contains(&client.node);
+        self.tasks.iter().filter(move |client| !client.task.is_finished() && must_finish(client))
     }
 }
 
@@ -105,7 +111,6 @@ impl ClientTracker {
         node
     }
 
-    /// Returns whether `node` was created by [`client`](crate::Stage::client).
     fn has_client_task(&self, node: NodeId) -> bool {
         self.state.borrow().tasks.iter().any(|client| client.node == node)
     }
@@ -118,16 +123,15 @@ impl ClientTracker {
         names.find(is_free).expect("there are more names than clients")
     }
 
+    /// Returns `true` unless `shrink` has removed the step.
     pub(crate) fn step_enabled(&self, step: &str) -> bool {
-        // This is true unless `shrink` has removed the step.
         let is_enabled = RandomStream::Step(step).open(self.world).happens();
         let since = &mut self.state.borrow_mut().steps_removed_since;
-        *since = (!is_enabled).then(|| since.unwrap_or_else(|| self.world.now()));
+        *since = if is_enabled { None } else { since.or(Some(self.world.now())) };
         is_enabled
     }
 
-    /// Returns whether a wait for an operation, which `began` at this time, should end because `shrink` has removed
-    /// the operations.
+    /// Returns whether a wait for an operation, which `began` then, should end because `shrink` has removed them all.
     pub fn waits_for_removed_steps(&self, began: Duration) -> bool {
         let state = self.state.borrow();
         self.setup.options.switches().skips_removed_steps
@@ -135,17 +139,17 @@ impl ClientTracker {
     }
 
     pub(crate) fn describe_wait(&self, describe: impl Fn(&str) -> Option<String> + 'static) {
-        self.state.borrow_mut().describe_wait.push(Box::new(describe));
+        self.state.borrow_mut().wait_describers.push(Box::new(describe));
     }
 
     /// Describes the clients that have not finished, with what each waits for.
-    fn unfinished(&self) -> String {
-        let programs = self.unfinished_programs();
+    fn describe_unfinished(&self) -> String {
+        let processes = self.unfinished_processes();
         let mut names: Vec<_> =
-            self.state.borrow().unfinished_clients().map(|client| client.name.clone()).collect();
-        names.extend(programs.iter().map(|node| self.world.name(*node)));
+            self.state.borrow().unfinished_tasks().map(|client| client.name.clone()).collect();
+        names.extend(processes.iter().map(|node| self.world.name(*node)));
         let mut text = self.describe_waits(&names);
-        if !programs.is_empty() {
+        if !processes.is_empty() {
             text.push_str("; if a client is not meant to finish, call `stage.runs_indefinitely` for it");
         }
         text
@@ -154,14 +158,11 @@ impl ClientTracker {
     /// Describes what each of these clients waits for.
     pub fn describe_waits(&self, clients: &[String]) -> String {
         let state = self.state.borrow();
-        let waiting: Vec<String> = clients
-            .iter()
-            .map(|client| {
-                let operation = state.describe_wait.iter().find_map(|describe| describe(client));
-                operation.unwrap_or_else(|| format!("{client} has not finished"))
-            })
-            .collect();
-        waiting.join("; ")
+        let describe = |client: &String| {
+            let operation = state.wait_describers.iter().find_map(|describe| describe(client));
+            operation.unwrap_or_else(|| format!("{client} has not finished"))
+        };
+        clients.iter().map(describe).collect::<Vec<_>>().join("; ")
     }
 
     pub(super) fn clear(&self) {

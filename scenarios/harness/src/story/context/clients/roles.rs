@@ -5,20 +5,21 @@ use std::time::Duration;
 
 use stormglass_sim::NodeId;
 
-use super::ClientTracker;
+use super::{ClientTracker, StormEnd};
 use crate::outcome::verdict::{Expectation, ProgramState};
 
+// The setters fill the lists of `TrackerState`, which `mod.rs` describes.
 impl ClientTracker {
-    pub(crate) fn runs_indefinitely(&self, node: NodeId) {
+    pub(crate) fn mark_indefinite(&self, node: NodeId) {
         self.state.borrow_mut().indefinite.push(node);
     }
 
     pub(crate) fn allow_exits(&self, node: NodeId) {
-        self.state.borrow_mut().supervised.push(node);
+        self.state.borrow_mut().may_exit.push(node);
     }
 
     pub(crate) fn may_exit(&self, node: NodeId) -> bool {
-        self.state.borrow().supervised.contains(&node)
+        self.state.borrow().may_exit.contains(&node)
     }
 
     pub(crate) fn assign_roles(&self, servers: &[NodeId], clients: &[NodeId]) {
@@ -30,65 +31,73 @@ impl ClientTracker {
         self.state.borrow().servers.contains(&node) || self.state.borrow().clients.contains(&node)
     }
 
-    /// Records the time and the number of answers at the end of the faults, so that later answers can be detected.
+    /// Records that the storm has ended, and the phase after it, the *calm*, begins.
     pub(crate) fn mark_calm(&self) {
         if self.setup.story.edition.awaits_programs {
-            let answers = self.answers();
-            self.state.borrow_mut().answers_at_calm = Some(answers);
-            self.state.borrow_mut().calm_since = Some(self.world.now());
+            let end = StormEnd { at: self.world.now(), answers: self.answers() };
+            self.state.borrow_mut().storm_end = Some(end);
         }
     }
 
-    pub(crate) fn calm_since(&self) -> Option<Duration> {
-        self.state.borrow().calm_since
+    pub(crate) fn storm_ended_at(&self) -> Option<Duration> {
+        self.state.borrow().storm_end.map(|end| end.at)
     }
 
-    /// Marks the clients started so far as the story's own, as opposed to those that a cluster test starts.
+    /// Remembers the client tasks that exist before a cluster test starts its own. They usually administer the cluster.
     pub(crate) fn mark_administrators(&self) {
         let nodes = self.world.all_nodes().filter(|node| self.has_client_task(*node)).collect();
-        self.state.borrow_mut().administrators = nodes;
+        self.state.borrow_mut().story_clients = nodes;
     }
 
+    /// Returns whether a node's code is written for the simulator's API.
     pub(crate) fn is_native(&self, node: NodeId) -> bool {
         !self.world.is_linked(node) && !self.world.is_executable(node)
     }
 
-    /// Returns whether the story waits for a node that it has given no role.
-    pub(crate) fn is_observed(&self, node: NodeId) -> bool {
-        self.setup.story.edition.counts_every_failure || !self.is_native(node)
+    /// Returns whether the role of a node is inferred from its traffic if the story declares none. For a native node,
+    /// that began with the edition that counts every failure.
+    pub(crate) fn infers_role(&self, node: NodeId) -> bool {
+        !self.is_native(node) || self.setup.story.edition.counts_every_failure
     }
 
     pub(crate) fn has_listened(&self, node: NodeId) -> bool {
         self.world.has_ever_listened(node) || self.world.is_listening(node)
     }
 
-    /// Returns whether a node is a client. If the story gives it no role, a process counts as a client if it
-    /// contacts other nodes, has never listened, and no other node has tried to reach it.
+    /// Returns whether the story has declared a node as a client, or has left its role open and it behaves like one.
     pub(crate) fn is_client(&self, node: NodeId) -> bool {
-        let world = self.world;
         if self.has_client_task(node) || self.state.borrow().clients.contains(&node) {
             return true;
         }
-        let is_server = self.state.borrow().servers.contains(&node);
-        let has_contacted = || world.traffic_of(node).accepted > 0 || world.failed_attempt(node).is_some();
-        let seeks_it = |other| {
-            other != node && world.failed_attempt(other).is_some_and(|attempt| attempt.server == Some(node))
-        };
-        !is_server
-            && self.is_observed(node)
-            && !self.has_listened(node)
-            && has_contacted()
-            && !world.all_nodes().any(seeks_it)
+        !self.state.borrow().servers.contains(&node)
+            && self.infers_role(node)
+            && self.behaves_like_client(node)
     }
 
+    /// Returns whether a node has contacted others, has never listened, and no other node has tried to reach it.
+    fn behaves_like_client(&self, node: NodeId) -> bool {
+        let world = self.world;
+        // `accepted` counts the messages of this node that other nodes have accepted.
+        let has_contacted_others =
+            || world.traffic_of(node).accepted > 0 || world.failed_attempt(node).is_some();
+        let has_tried_it = |other| {
+            other != node && world.failed_attempt(other).is_some_and(|attempt| attempt.server == Some(node))
+        };
+        !self.has_listened(node) && has_contacted_others() && !world.all_nodes().any(has_tried_it)
+    }
+
+    /// Returns what a pass requires: a `Server` must keep running, a `Job` must finish, and a `Workload` may do either.
     pub(crate) fn expectation(&self, node: NodeId) -> Expectation {
         let is_client = self.is_client(node);
-        let roles = self.state.borrow();
-        match is_client {
-            false if roles.servers.contains(&node) => Expectation::Server,
-            _ if roles.indefinite.contains(&node) => Expectation::Workload,
-            true => Expectation::Job,
-            false => Expectation::Unknown,
+        let state = self.state.borrow();
+        if !is_client && state.servers.contains(&node) {
+            Expectation::Server
+        } else if state.indefinite.contains(&node) {
+            Expectation::Workload
+        } else if is_client {
+            Expectation::Job
+        } else {
+            Expectation::Unknown
         }
     }
 
@@ -106,16 +115,16 @@ impl ClientTracker {
         }
     }
 
-    pub(crate) fn running(&self, expectation: Expectation) -> impl Iterator<Item = NodeId> {
-        let nodes = self.world.all_nodes();
-        nodes.filter(move |node| {
-            self.expectation(*node) == expectation && self.program_state(*node) == ProgramState::Running
-        })
+    pub(super) fn is_running_as(&self, node: NodeId, expectation: Expectation) -> bool {
+        self.expectation(node) == expectation && self.program_state(node) == ProgramState::Running
     }
 
-    /// Returns the running clients that the story must wait for, other than those created by
-    /// `Stage::client`. The list is always empty in edition 1.
-    pub(crate) fn unfinished_programs(&self) -> Vec<NodeId> {
+    pub(super) fn running(&self, expectation: Expectation) -> impl Iterator<Item = NodeId> {
+        self.world.all_nodes().filter(move |node| self.is_running_as(*node, expectation))
+    }
+
+    /// Returns the client processes that the story must still wait for. Edition 1 waits for none.
+    pub(crate) fn unfinished_processes(&self) -> Vec<NodeId> {
         if !self.setup.story.edition.awaits_programs {
             return Vec::new();
         }
@@ -132,12 +141,8 @@ impl ClientTracker {
 
     /// Returns whether all clients run indefinitely, and none has had an answer since the storm.
     pub(crate) fn awaits_answer(&self) -> bool {
-        let is_waiting = |node| {
-            self.expectation(node) == Expectation::Workload
-                && self.program_state(node) == ProgramState::Running
-        };
-        self.state.borrow().answers_at_calm.is_some_and(|before| before == self.answers())
+        self.state.borrow().storm_end.is_some_and(|end| end.answers == self.answers())
             && self.client_nodes().next().is_some()
-            && self.client_nodes().all(is_waiting)
+            && self.client_nodes().all(|node| self.is_running_as(node, Expectation::Workload))
     }
 }

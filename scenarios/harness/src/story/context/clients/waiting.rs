@@ -1,5 +1,7 @@
 //! Waits for clients and conditions on behalf of `Stage`, and reports a liveness violation at the timeout. It also
 //! gives the programs time to finish after the story's function has returned.
+//!
+//! An unfair schedule may delay any event, so a timeout only counts under a fair one.
 
 use std::future::poll_fn;
 use std::time::Duration;
@@ -8,7 +10,7 @@ use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, Schedule};
 
 use super::ClientTracker;
-use crate::outcome::verdict::{Expectation, ProgramState};
+use crate::outcome::verdict::Expectation;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::span;
 
@@ -19,8 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// only one task, and declaring that a client runs indefinitely wakes none.
 const LONGEST_SLEEP: Duration = Duration::from_millis(500);
 
-/// The timeout, in virtual time, for clients to finish and for servers to recover after the story's
-/// function has returned.
+/// The virtual time for clients to finish and for servers to recover after the story's function has returned.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// How long programs keep running after the recovery, so that clients check the answers they got.
@@ -38,7 +39,7 @@ impl ClientTracker {
     pub(crate) fn use_fair_schedule(&self) -> bool {
         let replaced = self.world.default_schedule();
         if replaced {
-            self.state.borrow_mut().fair_from = self.world.now();
+            self.state.borrow_mut().timeouts_from = self.world.now();
         }
         replaced
     }
@@ -46,18 +47,19 @@ impl ClientTracker {
     /// Restarts the timeouts of all waits after `pause`, in which clients do nothing on purpose.
     pub(crate) fn postpone_timeouts(&self, pause: Duration) {
         let state = &mut *self.state.borrow_mut();
-        state.fair_from = state.fair_from.max(self.world.now() + pause);
+        state.timeouts_from = state.timeouts_from.max(self.world.now() + pause);
     }
 
     /// Restarts the timeout of a wait for the clients after this pause of one of them.
-    pub(crate) fn note_pause(&self, pause: Duration) {
+    pub(crate) fn note_client_pause(&self, pause: Duration) {
         let state = &mut *self.state.borrow_mut();
         state.paused_until = state.paused_until.max(self.world.now() + pause);
     }
 
     pub(crate) async fn await_all(&self, within: Duration) {
-        self.wait_for(within, "every client finishes", WaitGoal::Clients, &|| self.unfinished(), &Vec::new)
-            .await;
+        let describe = || self.describe_unfinished();
+        let none_stuck = Vec::new;
+        self.wait_for(within, "every client finishes", WaitGoal::Clients, &describe, &none_stuck).await;
     }
 
     /// The non-generic body of [`converges`](crate::Stage::converges), so that it is compiled once. `stuck`
@@ -73,6 +75,7 @@ impl ClientTracker {
         self.wait_for(within, claim, WaitGoal::Condition(condition), describe, stuck).await;
     }
 
+    /// Polls until the goal is reached. After `within`, it ends the run with a violation of `claim`.
     async fn wait_for(
         &self,
         within: Duration,
@@ -86,40 +89,38 @@ impl ClientTracker {
         let waited = || {
             let state = self.state.borrow();
             let paused_until = if let WaitGoal::Clients = goal { state.paused_until } else { start };
-            self.world.now().saturating_sub(start.max(state.fair_from).max(paused_until))
+            self.world.now().saturating_sub(start.max(state.timeouts_from).max(paused_until))
         };
         while !self.has_reached(goal) {
             // At the timeout, an unfair schedule is replaced and the wait continues. Under a fair one, the run ends.
             if waited() >= within && !self.use_fair_schedule() {
                 let mut parts = vec![describe()];
                 parts.extend(self.world.errors());
-                let delay = if waited().is_zero() {
-                    String::new()
-                } else {
-                    format!("after waiting {}: ", span(waited()))
-                };
-                let witness = delay + &parts.join("; ");
+                let mut witness = parts.join("; ");
+                if !waited().is_zero() {
+                    witness = format!("after waiting {}: {witness}", span(waited()));
+                }
                 self.evidence.stall(claim, witness, &stuck()).await;
             }
-            self.next_poll(goal, within.saturating_sub(waited())).await;
+            self.sleep_until_next_poll(goal, within.saturating_sub(waited())).await;
         }
         let took = waited();
         let mut state = self.state.borrow_mut();
-        state.longest_wait = Some(state.longest_wait.unwrap_or_default().max(took));
+        state.longest_wait = state.longest_wait.max(Some(took));
     }
 
     fn has_reached(&self, goal: WaitGoal<'_>) -> bool {
         match goal {
             WaitGoal::Clients => {
-                self.state.borrow().unfinished_clients().next().is_none()
-                    && self.unfinished_programs().is_empty()
+                self.state.borrow().unfinished_tasks().next().is_none()
+                    && self.unfinished_processes().is_empty()
             }
             WaitGoal::Condition(condition) => condition(),
         }
     }
 
     /// Sleeps for whole poll intervals: one, or as many as pass until a client ends or `left` has elapsed.
-    async fn next_poll(&self, goal: WaitGoal<'_>, left: Duration) {
+    async fn sleep_until_next_poll(&self, goal: WaitGoal<'_>, left: Duration) {
         let began = self.world.now();
         if matches!(goal, WaitGoal::Clients) && self.skips_polls() {
             let clients = poll_fn(|cx| self.state.borrow_mut().poll_clients(cx));
@@ -133,34 +134,35 @@ impl ClientTracker {
     /// Returns whether a wait may skip the polls that cannot end it. Each poll is an event that a schedule may reorder,
     /// so skipping would change the runs of plain edition 1 stories, older findings and exhaustive searches.
     fn skips_polls(&self) -> bool {
-        self.setup.story.covers_native_nodes()
+        self.setup.story.tracks_native_nodes()
             && self.setup.options.switches().skips_polls
             && self.setup.random.get().schedule != Schedule::Asynchronous
     }
 
-    /// Gives the programs time to finish and to recover. `limit` is the deadline of the whole run.
+    /// Waits in turn for the roles to become clear, for the clients to finish, and for the servers to recover. `limit`
+    /// is the virtual time at which the whole run must end.
     pub(crate) async fn finish(&self, limit: Duration) {
         if !self.setup.story.edition.awaits_programs {
             return self.await_all(DEADLINE).await;
         }
-        // Wait for processes without a known role, since they may still turn out to be servers or clients, or
-        // reach their assertions.
-        let is_undetermined = |node| self.is_observed(node) && !self.has_listened(node);
-        self.run_while(DEADLINE, limit, &|| self.running(Expectation::Unknown).any(is_undetermined)).await;
-        self.run_while(DEADLINE, limit, &|| self.may_have_datagram_client()).await;
-        self.administrators_finish(limit).await;
+        // A process without a role may still turn out to be a server or a client, or reach its assertions.
+        let is_undetermined = |node| self.infers_role(node) && !self.has_listened(node);
+        self.wait_while(DEADLINE, limit, &|| self.running(Expectation::Unknown).any(is_undetermined)).await;
+        self.wait_while(DEADLINE, limit, &|| self.may_have_datagram_client()).await;
+        self.await_story_clients(limit).await;
         self.await_all(DEADLINE).await;
         let is_starting = |node| self.has_listened(node) && !self.world.is_listening(node);
         let is_recovering = || self.awaits_answer() || self.running(Expectation::Server).any(is_starting);
-        self.run_while(DEADLINE, limit, &is_recovering).await;
-        let needs_grace = |node| self.is_observed(node) || self.expectation(node) == Expectation::Workload;
+        self.wait_while(DEADLINE, limit, &is_recovering).await;
+        let needs_grace = |node| self.infers_role(node) || self.expectation(node) == Expectation::Workload;
         if self.world.all_nodes().any(needs_grace) {
-            self.run_for(GRACE, limit).await;
+            self.let_run_for(GRACE, limit).await;
         }
     }
 
-    /// Returns whether the story has neither a claim nor a client, and several nodes without a role still run. One of
-    /// them is then probably a client that looks like a server, because it has a socket for datagrams.
+    /// Returns whether the story has checked nothing and has no client, but several nodes without a role still run. One
+    /// of them is then probably a client that looks like a server, because it has a socket for datagrams. Only the
+    /// edition that counts every failure waits for it.
     fn may_have_datagram_client(&self) -> bool {
         self.setup.story.edition.counts_every_failure
             && !self.evidence.has_claim()
@@ -171,14 +173,12 @@ impl ClientTracker {
 
     /// Waits for the clients that the story has added to a cluster test. A client that loops indefinitely looks
     /// stuck, so the run is undecided unless the story says which is meant.
-    async fn administrators_finish(&self, limit: Duration) {
-        let administrators = self.state.borrow().administrators.clone();
-        let is_busy = |node: &NodeId| {
-            self.expectation(*node) == Expectation::Job && self.program_state(*node) == ProgramState::Running
-        };
-        self.run_while(DEADLINE, limit, &|| administrators.iter().any(is_busy)).await;
-        for node in administrators.into_iter().filter(is_busy) {
-            self.runs_indefinitely(node);
+    async fn await_story_clients(&self, limit: Duration) {
+        let clients = self.state.borrow().story_clients.clone();
+        let is_busy = |node: &NodeId| self.is_running_as(*node, Expectation::Job);
+        self.wait_while(DEADLINE, limit, &|| clients.iter().any(is_busy)).await;
+        for node in clients.into_iter().filter(is_busy) {
+            self.mark_indefinite(node);
             let witness = format!(
                 "{} still runs after the cluster test\nif it is not meant to finish, call `stage.runs_indefinitely` \
                  for it; if it must, await `stage.clients_finish` after `run`",
@@ -189,18 +189,18 @@ impl ClientTracker {
         }
     }
 
-    /// Waits as [`run_while`](Self::run_while) does for a condition that stays true.
-    async fn run_for(&self, duration: Duration, limit: Duration) {
+    /// Waits as [`wait_while`](Self::wait_while) does for a condition that stays true.
+    async fn let_run_for(&self, duration: Duration, limit: Duration) {
         if !self.skips_polls() || self.world.now() + duration > limit {
-            return self.run_while(duration, limit, &|| true).await;
+            return self.wait_while(duration, limit, &|| true).await;
         }
         self.use_fair_schedule();
-        // `run_while` also stops one interval before its deadline.
+        // `wait_while` also stops one interval before its deadline.
         sleep(duration - POLL_INTERVAL).await;
     }
 
     /// Waits while a condition is true, but at most for `timeout`, and never beyond the run's limit.
-    async fn run_while(&self, timeout: Duration, limit: Duration, condition: &dyn Fn() -> bool) {
+    async fn wait_while(&self, timeout: Duration, limit: Duration, condition: &dyn Fn() -> bool) {
         let deadline = limit.min(self.world.now() + timeout);
         while self.world.now() + POLL_INTERVAL < deadline && condition() {
             self.use_fair_schedule();

@@ -1,4 +1,6 @@
-//! Records what works in a rehearsal, or what no longer works after a storm. `run/passes.rs` compares the two.
+//! Fills the run's `Examination`. A rehearsal, which has no faults, records what works (the *baseline*) and a
+//! *transcript* of its requests and answers for the user. A run with a storm records what no longer works, and
+//! `run/passes.rs` compares the two.
 
 use std::cell::RefMut;
 use std::collections::BTreeMap;
@@ -32,17 +34,18 @@ impl RunEvidence {
         self.examination().transcript.push(step);
     }
 
-    /// Runs `step` and transcribes its output. If the run ends first, the transcript says so.
+    /// Runs `step` and adds its output to the transcript. If the run ends first, a placeholder remains there.
     pub(crate) async fn transcribe_step(&self, request: &str, step: impl Future<Output = String>) {
-        self.transcribe(request, "the run ended here", false);
+        let has_succeeded = false;
+        self.transcribe(request, "the run ended here", has_succeeded);
         let output = step.await;
         self.examination().transcript.pop();
         self.transcribe(request, &output, true);
     }
 
     /// Records why the rehearsed test would pass without testing what it should.
-    pub(crate) fn set_obstacle(&self, gap: &MissingEvidence) {
-        self.examination().obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice));
+    pub(crate) fn set_obstacle(&self, missing: &MissingEvidence) {
+        self.examination().obstacle = Some(format!("{}; {}", missing.text().what, missing.text().advice));
     }
 
     /// Records what works in this rehearsal, and the requests that have shown it.
@@ -79,16 +82,18 @@ impl RunEvidence {
         self.examination().load.extend(samples);
     }
 
-    /// Drops the steps and warnings so far, which an experiment shares with the rehearsal.
+    /// Begins an *experiment*, a further run without faults. Drops the steps and warnings that repeat the rehearsal's.
     pub(crate) fn begin_experiment(&self) {
         self.examination().transcript.clear();
         self.examination().warnings.clear();
     }
 
+    /// Asks for the experiment that cuts a replica off, to see whether its state can differ from that of the others.
     pub(crate) fn request_cut_off(&self) {
         self.examination().needs_cut_off = true;
     }
 
+    /// Notes the actions that were repeated without knowing whether the system allows that.
     pub(crate) fn note_repeated_actions(&self, names: impl Iterator<Item = String>) {
         self.examination().repeated.extend(names);
     }

@@ -26,9 +26,9 @@ impl RunEvidence {
         self.facts().note(text);
     }
 
-    /// Records that the run lacks this evidence for a pass.
-    pub fn add_gap(&self, gap: MissingEvidence) {
-        self.facts().add_gap(gap);
+    /// Records a *gap*: evidence that the run lacks for a pass.
+    pub fn add_gap(&self, missing: MissingEvidence) {
+        self.facts().add_gap(missing);
     }
 
     /// Records that the run cannot pass unless this check runs.
@@ -128,14 +128,14 @@ impl RunEvidence {
     }
 
     /// Records that something no longer works. The result quotes the first such error.
-    pub(crate) fn add_outage(&self, gap: MissingEvidence, error: Option<String>) {
+    pub(crate) fn add_outage(&self, missing: MissingEvidence, error: Option<String>) {
         let mut facts = self.facts();
         facts.outage_error = facts.outage_error.take().or(error);
-        facts.add_gap(gap);
+        facts.add_gap(missing);
     }
 
-    pub(crate) fn failure_of_gap(&self, gap: &MissingEvidence) -> Failure {
-        verdict::failure_of_gap(gap, &self.facts())
+    pub(crate) fn failure_of_gap(&self, missing: &MissingEvidence) -> Failure {
+        verdict::failure_of_gap(missing, &self.facts())
     }
 
     /// Notes which programs have run on which nodes.
@@ -160,12 +160,8 @@ impl RunEvidence {
         self.facts().processes.len() - 1
     }
 
-    pub(in crate::story) fn update_process<R>(
-        &self,
-        index: usize,
-        change: impl FnOnce(&mut Process) -> R,
-    ) -> R {
-        change(&mut self.facts().processes[index])
+    pub(in crate::story) fn with_process<R>(&self, index: usize, f: impl FnOnce(&mut Process) -> R) -> R {
+        f(&mut self.facts().processes[index])
     }
 
     pub(in crate::story) fn failures_of_last_exit(&self, index: usize) -> Option<Vec<Failure>> {
@@ -191,7 +187,7 @@ impl RunEvidence {
         self.facts().rust.has_claim
     }
 
-    /// Records how the nodes of a Rust story have ended.
+    /// Records how the nodes of a Rust story have ended. With `is_strict`, their errors and caught panics are failures.
     pub(in crate::story) fn set_final_state(
         &self,
         is_strict: bool,

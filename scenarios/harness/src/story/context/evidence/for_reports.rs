@@ -1,5 +1,5 @@
 //! Collects what only reports and exports need, such as the current leader. Front ends add it, and none of it affects
-//! the run.
+//! the run. Some of it goes into the trace as a *state*: a named text that a node shows until it is replaced.
 
 use stormglass_sim::{NodeId, trace};
 
@@ -44,8 +44,9 @@ impl RunEvidence {
     /// Stores the text that `--history` exports. Calls `file` only if the export was requested.
     pub fn keep_history(&self, file: impl FnOnce() -> String) {
         let history = self.setup.wants_history.then(file);
-        self.state.borrow_mut().collected.history = history;
-        self.state.borrow_mut().collected.prefers_violated_history = false;
+        let collected = &mut self.state.borrow_mut().collected;
+        collected.history = history;
+        collected.prefers_violated_history = false;
     }
 
     /// Makes `--history` export a violated history of the story, if there is one, instead of the stored text.

@@ -68,8 +68,7 @@ pub(crate) struct CollectedEvidence {
     pub(crate) seen: EventCounts,
     /// The lines that describe the run's random faults in reports.
     pub(crate) weather: Vec<String>,
-    /// Descriptions of the first few messages that Byzantine nodes tampered with, and the total number of such
-    /// messages.
+    /// Descriptions of the first few messages that Byzantine nodes tampered with, and the number of all.
     pub(crate) lies: (Vec<String>, usize),
     pub(crate) examination: Examination,
     /// The operations that contradict each other, if a history is violated.
@@ -82,18 +81,20 @@ pub(crate) struct CollectedEvidence {
 
 impl EvidenceState {
     fn add(&mut self, failures: Vec<Failure>) {
-        self.failures
-            .extend(failures.into_iter().filter(|failure| self.signatures.insert(failure.identity.key())));
+        for failure in failures {
+            if self.signatures.insert(failure.identity.key()) {
+                self.failures.push(failure);
+            }
+        }
         assert!(self.failures.len() <= self.signatures.len(), "each failure has its own signature");
     }
 
     /// Adds the failures of a violation that ends the run. The current step still finishes, and may
     /// find more wrong results. Anything else that it reports is an effect of the ending.
-    fn end_with(&mut self, failures: Vec<Failure>) {
+    fn add_ending(&mut self, failures: Vec<Failure>) {
         let verdict = failures.first().map(|failure| failure.verdict);
-        let is_another =
-            [self.ended_by, verdict] == [Some(Verdict::Safety); 2] && self.failures.len() < MAX_FAILURES;
-        if self.ended_by.is_none() || is_another {
+        let is_further_wrong_result = self.ended_by == Some(Verdict::Safety) && verdict == self.ended_by;
+        if self.ended_by.is_none() || is_further_wrong_result && self.failures.len() < MAX_FAILURES {
             let earlier = std::mem::replace(&mut self.ended_by, verdict);
             assert!(earlier.is_none() || earlier == verdict, "the verdict that ends a run stays");
             self.add(failures);
@@ -129,15 +130,17 @@ impl RunEvidence {
         }
         let message = format!("{}: {}", first.violation.claim, first.violation.witness);
         // Look for clues only once, and only if the system under test has misbehaved.
-        let diagnose = self.state.borrow_mut().diagnose.take_if(|_| first.is_of_system());
-        let clues = diagnose.map(|diagnose| diagnose(first)).unwrap_or_default();
-        self.state.borrow_mut().collected.clues.extend(clues);
-        self.state.borrow_mut().end_with(failures);
+        let diagnose = if first.is_of_system() { self.state.borrow_mut().diagnose.take() } else { None };
+        if let Some(diagnose) = diagnose {
+            let clues = diagnose(first);
+            self.state.borrow_mut().collected.clues.extend(clues);
+        }
+        self.state.borrow_mut().add_ending(failures);
         self.world.fail(message);
     }
 
-    /// Reports a violation after which the system can continue. The run ends unless all its failures
-    /// are known, so that a known failure does not hide a later one.
+    /// Reports a violation after which the system can continue. The run ends unless the user has listed all its
+    /// failures as known, since those must not hide a later one.
     pub fn report(&self, failures: Vec<Failure>) {
         if failures.iter().all(|failure| self.setup.options.knows(failure)) {
             self.state.borrow_mut().add(failures);
@@ -159,11 +162,11 @@ impl RunEvidence {
     /// Checks an invariant after every step that calls `notify_watchers`. Its first violation ends the run.
     #[track_caller]
     pub fn watch_probes(self: &Rc<Self>, check: impl Fn() -> Result<(), Violation> + 'static) {
-        self.world.watch_notified("story", self.recorded(check));
+        self.world.watch_notified("story", self.recording_invariant(check));
     }
 
     /// Wraps an invariant for the simulator, which takes only a message, so that the full violation is recorded too.
-    pub(crate) fn recorded(
+    pub(crate) fn recording_invariant(
         self: &Rc<Self>,
         check: impl Fn() -> Result<(), Violation> + 'static,
     ) -> impl Fn() -> Result<(), String> + 'static {
@@ -179,7 +182,7 @@ impl RunEvidence {
 
     /// Records the violation with which the simulator itself ends the run.
     pub(crate) fn note_ending(&self, verdict: Verdict, violation: Violation) {
-        self.state.borrow_mut().end_with(vec![Failure::new(verdict, violation)]);
+        self.state.borrow_mut().add_ending(vec![Failure::new(verdict, violation)]);
     }
 
     pub(crate) fn end_inconclusive(&self, reason: &str) {

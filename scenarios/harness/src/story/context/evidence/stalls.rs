@@ -5,7 +5,7 @@ use std::future::pending;
 use futures::future::{LocalBoxFuture, join_all};
 
 use super::RunEvidence;
-use crate::outcome::verdict::{ProcessKind, keeps_failing};
+use crate::outcome::verdict::{Process, ProcessKind, keeps_failing};
 use crate::outcome::{Failure, StallCause, Verdict, Violation};
 
 impl RunEvidence {
@@ -22,14 +22,12 @@ impl RunEvidence {
         };
     }
 
-    /// Registers a future that collects diagnostics if the run stalls. The future returns lines for
-    /// the witness, each preceded by a newline.
+    /// Registers a future that runs if the run stalls. It returns lines for the witness, each preceded by a newline.
     pub fn on_stall(&self, diagnostics: LocalBoxFuture<'static, String>) {
         self.state.borrow_mut().stall_diagnostics.push(diagnostics);
     }
 
-    /// Ends the run with a liveness violation, and never returns. `stuck` names the processes that
-    /// the story has waited for.
+    /// Ends the run with a liveness violation, and never returns. `stuck` names the processes that were awaited.
     pub async fn stall(&self, claim: &str, mut witness: String, stuck: &[String]) {
         let suspects = self.suspects(stuck);
         let diagnostics = std::mem::take(&mut self.state.borrow_mut().stall_diagnostics);
@@ -37,7 +35,8 @@ impl RunEvidence {
         self.state.borrow_mut().is_diagnosing = true;
         let answers = join_all(diagnostics).await.concat();
         self.state.borrow_mut().is_diagnosing = false;
-        witness.insert_str(witness.find('\n').unwrap_or(witness.len()), &answers);
+        let end_of_headline = witness.find('\n').unwrap_or(witness.len());
+        witness.insert_str(end_of_headline, &answers);
         self.end_with(failures(claim, witness, suspects));
         pending().await
     }
@@ -47,8 +46,8 @@ impl RunEvidence {
         self.end_with(failures(claim, witness, self.suspects(stuck)));
     }
 
-    /// Returns the nodes that keep failing, and the processes with these names. Clients and the
-    /// replicas of a failing node are left out, since they probably wait for it.
+    /// Returns the processes to blame: those that keep exiting with errors, and those named in `stuck`. If one keeps
+    /// exiting, the clients and its replicas are left out, since they probably wait for it.
     fn suspects(&self, stuck: &[String]) -> Vec<StuckProcess> {
         let now = self.world.now();
         let state = &mut *self.state.borrow_mut();
@@ -61,21 +60,21 @@ impl RunEvidence {
         let failing: Vec<_> = processes.iter().filter(|process| keeps_failing(process)).collect();
         let mut suspects = Vec::new();
         for (index, process) in processes.iter().enumerate() {
-            let is_explained = failing.iter().any(|other| {
-                process.subject == ProcessKind::Client || other.identity_role == process.identity_role
-            });
-            let error = if keeps_failing(process) {
-                process.last_exit_message()
-            } else if stuck.contains(&process.name) && !is_explained {
-                let of_exit = || if process.is_running() { None } else { process.last_exit_message() };
-                state.last_errors.get(&index).and_then(|read| read()).or_else(of_exit)
-            } else {
-                continue;
-            };
-            let last_line = if keeps_failing(process) { process.last_exit_line() } else { None };
+            let role = process.identity_role.clone();
             let cause = state.failing_operations.get(&process.name).cloned();
-            let cause = cause.or_else(|| process.last_exit_cause().filter(|_| keeps_failing(process)));
-            suspects.push(StuckProcess { role: process.identity_role.clone(), error, last_line, cause });
+            let waits_for =
+                |other: &&Process| process.subject == ProcessKind::Client || other.identity_role == role;
+            if keeps_failing(process) {
+                let (error, last_line) = (process.last_exit_message(), process.last_exit_line());
+                let cause = cause.or_else(|| process.last_exit_cause());
+                suspects.push(StuckProcess { role, error, last_line, cause });
+            } else if stuck.contains(&process.name) && !failing.iter().any(waits_for) {
+                let mut error = state.last_errors.get(&index).and_then(|read| read());
+                if error.is_none() && !process.is_running() {
+                    error = process.last_exit_message();
+                }
+                suspects.push(StuckProcess { role, error, last_line: None, cause });
+            }
         }
         // The clients of a Rust test are no processes.
         if processes.is_empty() {
@@ -89,6 +88,7 @@ impl RunEvidence {
     }
 }
 
+/// The features of a stuck process that become part of its failure's signature.
 struct StuckProcess {
     role: String,
     error: Option<String>,
@@ -109,14 +109,10 @@ fn failures(claim: &str, witness: String, suspects: Vec<StuckProcess>) -> Vec<Fa
         return vec![failure];
     }
     let has_error = |role: &str| suspects.iter().any(|suspect| suspect.role == role && suspect.has_error());
-    let telling = suspects.iter().filter(|suspect| suspect.has_error() || !has_error(&suspect.role));
-    telling
-        .map(|suspect| {
-            failure
-                .clone()
-                .stuck(&suspect.role, suspect.error.clone())
-                .after_line(suspect.last_line.clone())
-                .caused_by(suspect.cause.clone())
-        })
-        .collect()
+    let failure_of = |suspect: &StuckProcess| {
+        let failure = failure.clone().stuck(&suspect.role, suspect.error.clone());
+        failure.after_line(suspect.last_line.clone()).caused_by(suspect.cause.clone())
+    };
+    let is_reported = |suspect: &&StuckProcess| suspect.has_error() || !has_error(&suspect.role);
+    suspects.iter().filter(is_reported).map(failure_of).collect()
 }

@@ -9,10 +9,11 @@ use super::FaultControl;
 /// How long a fault still explains errors after its end, for example while a server starts.
 const AFTEREFFECT: Duration = Duration::from_millis(500);
 
-/// What the latest look at the faults has found.
+/// The latest call of `is_undisturbed_since` that has found a fault.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Disturbance {
-    faults: u64,
+    /// The number of faults that the world had injected by then.
+    fault_count: u64,
     seen_at: Option<Duration>,
 }
 
@@ -21,16 +22,12 @@ impl FaultControl {
     /// operation has no recorded time, so it counts as active until the next call.
     pub(crate) fn is_undisturbed_since(&self, time: Duration) -> bool {
         let storm = self.storm.borrow();
-        let faults = self.world.activity(|activity| activity.faults.values().sum());
-        let is_active =
-            self.world.activity(|activity| activity.phase) == Phase::Storm && storm.active.has_any();
-        if is_active || faults != self.disturbance.get().faults {
-            self.disturbance.set(Disturbance { faults, seen_at: Some(self.world.now()) });
+        let fault_count = self.world.activity(|activity| activity.faults.values().sum());
+        let is_storm = self.world.activity(|activity| activity.phase) == Phase::Storm;
+        if is_storm && storm.active.has_any() || fault_count != self.disturbance.get().fault_count {
+            self.disturbance.set(Disturbance { fault_count, seen_at: Some(self.world.now()) });
         }
-        self.disturbance
-            .get()
-            .seen_at
-            .max(storm.record.latest_end())
-            .is_none_or(|end| end + AFTEREFFECT <= time)
+        let latest_fault = self.disturbance.get().seen_at.max(storm.record.latest_end());
+        latest_fault.is_none_or(|end| end + AFTEREFFECT <= time)
     }
 }

@@ -28,9 +28,8 @@ use crate::faults::state::{Failover, FindLeader, Hook, StormState};
 use crate::weather::Kind;
 use crate::weather::conditions::Condition;
 
-/// The owner of a run's faults. It shares their state only with the injectors and administrators that it creates.
-///
-/// A storm may also plan a *final restart* of the servers, which takes place after the final reads.
+/// The owner of a run's faults. Most of its methods read or set a field of the `StormState`, which it shares with the
+/// injectors and administrators that it creates.
 pub struct FaultControl {
     world: World,
     setup: Rc<RunSetup>,
@@ -54,6 +53,7 @@ impl FaultControl {
         clients: Rc<ClientTracker>,
         conditions: Rc<SeedConditions>,
     ) -> Self {
+        // The default faults then include disk errors, after which a simulated operator restarts a server.
         let has_operator = setup.story.edition.has_all_faults;
         Self {
             world,
@@ -97,6 +97,7 @@ impl FaultControl {
         self.with(|storm| storm.hooks.find_leader = Some(find));
     }
 
+    /// Sets the callback that waits until a server is ready.
     pub(crate) fn await_ready_by(&self, ready: Hook<LocalBoxFuture<'static, ()>>) {
         self.with(|storm| storm.hooks.ready = Some(ready));
     }
@@ -143,7 +144,8 @@ impl FaultControl {
         self.storm.borrow().progress.wants_reads
     }
 
-    /// Keeps the faults as they are until `unfreeze`, and adds `interval` to the time that this storm has stalled.
+    /// Keeps the faults as they are until `unfreeze`, while a test waits to see whether the cluster makes progress
+    /// under them. Adds `interval` to the time for which this storm was frozen.
     pub(crate) fn freeze(&self, interval: Duration) {
         let progress = &mut self.storm.borrow_mut().progress;
         progress.is_stalled = true;
@@ -177,15 +179,14 @@ impl FaultControl {
         self.storm_ended_at.get().map(|at| at.as_nanos() as u64)
     }
 
-    /// Names the peers of the storm's servers that are exempt from faults. A network fault of a
-    /// server also affects its links to them.
+    /// Names the peers that are exempt from faults. A network fault of a server also affects its links to them.
     pub fn set_exempt_peers(&self, peers: Vec<NodeId>) {
         self.with(|storm| storm.topology.exempt = peers);
     }
 
     /// Sets the callback that performs a failover of its target. It returns `None` if no failover is possible now.
-    pub fn on_failover(&self, move_name: impl Fn(NodeId) -> Option<Failover> + 'static) {
-        self.with(|storm| storm.hooks.on_failover = Some(Rc::new(move_name)));
+    pub fn on_failover(&self, fail_over: impl Fn(NodeId) -> Option<Failover> + 'static) {
+        self.with(|storm| storm.hooks.on_failover = Some(Rc::new(fail_over)));
     }
 
     /// Returns the kind of the active fault that keeps a server from working normally, if there is one.
@@ -193,13 +194,12 @@ impl FaultControl {
         self.with(|storm| storm.active.fault_of(server))
     }
 
-    /// Returns a future that completes the next time a fault begins or ends, or when the fault
-    /// injector wants a client to send a request.
+    /// Returns a future that completes when a fault begins or ends, or the injector wants a client to send a request.
     pub(crate) fn next_fault_change(&self) -> impl Future<Output = ()> + use<> {
-        let (listener, changed) = futures::channel::oneshot::channel();
+        let (sender, changed) = futures::channel::oneshot::channel();
         self.with(|storm| {
-            storm.progress.listeners.retain(|sender| !sender.is_canceled());
-            storm.progress.listeners.push(listener)
+            storm.progress.listeners.retain(|earlier| !earlier.is_canceled());
+            storm.progress.listeners.push(sender);
         });
         changed.map(drop)
     }
@@ -251,7 +251,7 @@ impl FaultControl {
         self.with(|storm| take(&mut storm.actions.output))
     }
 
-    /// Adds an action of a front end.
+    /// Adds an action, such as a compaction, that the storm may run.
     pub fn add_action(&self, name: &str, action: Action) {
         self.with(|storm| storm.actions.all.insert(name.to_owned(), action));
     }
