@@ -31,9 +31,10 @@ impl SmallRng {
         count - 1 - halvings % count
     }
 
-    /// Draws a duration from `max / 2^octaves` to `max` on a roughly logarithmic scale: the ranges
-    /// `max/2..max`, `max/4..max/2` and so on are equally likely.
-    pub fn duration(&mut self, max: Duration, octaves: u64) -> Duration {
-        max / (2000 << self.below(octaves)) * (1000 + self.below(1000) as u32)
+    /// Draws a duration from `max / divisor` to `max` on a roughly logarithmic scale: the ranges `max/2..max`,
+    /// `max/4..max/2` and so on are equally likely. `divisor` must be a power of two.
+    pub fn divide_by_up_to(&mut self, max: Duration, divisor: u64) -> Duration {
+        let halvings = self.below(divisor.ilog2().into());
+        max / (2000 << halvings) * (1000 + self.below(1000) as u32)
     }
 }

@@ -80,7 +80,7 @@ impl LoadSchedule {
                 is_burst: rng.percent(10),
                 ..LoadPattern::default()
             },
-            length: Some(rng.duration(duration / 4, 2)).filter(|_| rng.percent(60)),
+            length: Some(rng.divide_by_up_to(duration / 4, 4)).filter(|_| rng.percent(60)),
             salt: rng.below(u64::MAX),
         })
     }

@@ -61,7 +61,7 @@ pub(super) fn draw(context: &PlanInputs<'_>, times: StormTimes, rng: &mut SmallR
                 weather: context.weather.without(Kind::Commands),
                 rng: SmallRng(rng.below(u64::MAX)),
                 scale: times.scale,
-                pause: rng.duration(times.scale / 2, 4).max(FIRST_GUESS),
+                pause: rng.divide_by_up_to(times.scale / 2, 16).max(FIRST_GUESS),
                 struck: rng.pick(&[0, 20, 40, 70]).unwrap_or_default(),
                 next: NextAction::Pause,
             }));
@@ -79,7 +79,7 @@ impl Planner for ActionPlanner {
         Some(match std::mem::replace(&mut self.next, NextAction::Pause) {
             NextAction::Pause => {
                 self.next = NextAction::Action;
-                after(self.rng.duration(self.pause, 3))
+                after(self.rng.divide_by_up_to(self.pause, 8))
             }
             NextAction::Action => {
                 let Some(action) = self.action(view) else { return Some(Vec::new()) };
@@ -175,9 +175,9 @@ impl ActionPlanner {
                     timeout: takes * 9 / 10,
                 })
             }
-            None => PlanStep::Sleep(rng.duration(takes, 4)),
+            None => PlanStep::Sleep(rng.divide_by_up_to(takes, 16)),
         };
-        let fault = Fault::new(kind, targets, rng.duration(self.scale / 5, 6), rng.below(u64::MAX));
+        let fault = Fault::new(kind, targets, rng.divide_by_up_to(self.scale / 5, 64), rng.below(u64::MAX));
         // 20 % of the partitions cut only one direction or some of the links.
         Some(vec![wait, PlanStep::Begin(fault.with_drawn_cut(rng, 20))])
     }

@@ -27,8 +27,8 @@ fn long_outage(weather: &Weather, rng: &mut SmallRng, targets: FaultTargets) -> 
     // Refused connections use up a client's retries fastest.
     let kind =
         rng.pick(&weather.allowed(&[Crashes, Crashes, Crashes, Restarts, PowerLosses, Partitions, Pauses]))?;
-    let at = rng.duration(weather.lasts.0 / 4, 2);
-    Some(vec![TimedFault::new(at, Fault::new(kind, targets, rng.duration(MAX_OUTAGE, 3), 0))])
+    let at = rng.divide_by_up_to(weather.lasts.0 / 4, 4);
+    Some(vec![TimedFault::new(at, Fault::new(kind, targets, rng.divide_by_up_to(MAX_OUTAGE, 8), 0))])
 }
 
 /// Plans brief faults that wait until the node is in the middle of a request. They are of one kind,
@@ -41,17 +41,18 @@ fn interruptions(weather: &Weather, rng: &mut SmallRng, targets: FaultTargets) -
     // Long gaps let a client recover completely, and short ones strike it while it reconnects.
     let max_gap = if kind != Resets && rng.percent(70) { storm / 3 } else { storm / 10 };
     let mut strikes = Vec::new();
-    let mut at = rng.duration(storm / 8, 2);
+    let mut at = rng.divide_by_up_to(storm / 8, 4);
     while at < storm && strikes.len() < MAX_INTERRUPTIONS {
         // A pause has an effect only if it outlasts a timeout.
-        let lasts = rng.duration(if kind == Pauses { storm / 3 } else { storm / 12 }, 2).min(storm - at);
+        let lasts =
+            rng.divide_by_up_to(if kind == Pauses { storm / 3 } else { storm / 12 }, 4).min(storm - at);
         // `false` gives the leader no preference. The random number also picks the client that sends a request.
         let roles = ServerOrder::new(rng.below(u64::MAX), false);
         let fault =
             Fault::new(kind, FaultTargets { roles: Some(roles), ..targets.clone() }, lasts, roles.random);
         let moment = if rng.percent(50) { EventPattern::Send } else { EventPattern::Sync };
         strikes.push(TimedFault::new(at, fault).awaiting(Some(moment)));
-        at += lasts + rng.duration(max_gap, 1);
+        at += lasts + rng.divide_by_up_to(max_gap, 2);
     }
     Some(strikes)
 }

@@ -61,7 +61,7 @@ pub(super) fn draw(context: &PlanInputs<'_>, times: StormTimes, rng: &mut SmallR
         let if_common = if let Recovery | LargeMessages = source { if_new } else { if_new / 5 };
         planners.push(Box::new(EventPlanner {
             weather: weather_of(source),
-            times: StormTimes { onset: times.onset + rng.duration(times.scale / 2, 4), ..times },
+            times: StormTimes { onset: times.onset + rng.divide_by_up_to(times.scale / 2, 16), ..times },
             choice: EventOdds { source, salt: 0, if_new, if_common },
             // A single server recovers without an election, so more crashes fit into one storm.
             rate: if is_alone { 5 } else { 2 } << rng.below(3),
@@ -112,10 +112,14 @@ impl EventPlanner {
             // First suspend the thread before its disk change, while the other threads continue.
             steps = hold(&self.weather, view, rng);
         } else if !matches!(event.action, Action::Changes { .. }) && kind != Kind::Holds && rng.percent(70) {
-            steps.push(PlanStep::Sleep(rng.duration(MAX_DELAY, 7)));
+            steps.push(PlanStep::Sleep(rng.divide_by_up_to(MAX_DELAY, 128)));
         }
         let is_brief = rng.percent(if kind.restarts() || source == EventSource::Disk { 85 } else { 15 });
-        let lasts = if is_brief { rng.duration(scale / 50, 6) } else { rng.duration(scale * 2 / 5, 2) };
+        let lasts = if is_brief {
+            rng.divide_by_up_to(scale / 50, 64)
+        } else {
+            rng.divide_by_up_to(scale * 2 / 5, 4)
+        };
         let fault = Fault::new(kind, FaultTargets::at(view.world, &targets), lasts, rng.below(u64::MAX));
         // 40 % of the partitions cut only one direction or some of the links.
         steps.push(PlanStep::Begin(fault.with_drawn_cut(rng, 40)));
@@ -123,11 +127,16 @@ impl EventPlanner {
             // Also isolate the leader, which would otherwise resend the data that the restarted server has lost.
             let order = ServerOrder::new(rng.below(u64::MAX), true).preferring_connected();
             let leader = FaultTargets::ranks(order, [0]);
-            steps.push(PlanStep::Begin(Fault::new(Kind::Partitions, leader, rng.duration(scale / 3, 1), 0)));
+            steps.push(PlanStep::Begin(Fault::new(
+                Kind::Partitions,
+                leader,
+                rng.divide_by_up_to(scale / 3, 2),
+                0,
+            )));
         }
         // Without a rest, the next fault may strike the recovery from this one.
         if source != EventSource::Recovery && rng.percent(60) {
-            steps.push(PlanStep::Sleep(lasts + rng.duration(scale / 8, 3)));
+            steps.push(PlanStep::Sleep(lasts + rng.divide_by_up_to(scale / 8, 8)));
         }
         Some(steps)
     }

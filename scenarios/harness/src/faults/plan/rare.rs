@@ -31,13 +31,16 @@ impl StormPlan {
         let second = if rng.percent(50) { pick_kind(weather, rng, KINDS) } else { None };
         for kind in first.into_iter().chain(second) {
             // A fault of the disk must last until the server uses it.
-            let lasts =
-                if kind.restarts() { rng.duration(storm / 20, 5) } else { rng.duration(storm / 8, 2) };
+            let lasts = if kind.restarts() {
+                rng.divide_by_up_to(storm / 20, 32)
+            } else {
+                rng.divide_by_up_to(storm / 8, 4)
+            };
             let count = if kind.restarts() && rng.percent(50) { weather.max_down } else { 1 };
             let roles = ServerOrder::new(rng.below(u64::MAX), rng.percent(60));
             let targets = FaultTargets::ranks(roles, 0..count.min(topology.servers.len()));
             faults.push(TimedFault::new(at, Fault::new(kind, targets, lasts, rng.below(u64::MAX))));
-            at += lasts + rng.duration(storm / 10, 5);
+            at += lasts + rng.divide_by_up_to(storm / 10, 32);
         }
         let mut planners = vec![Timeline::boxed(faults)];
         // Actions build up state too, so they run, but no fault interrupts them.

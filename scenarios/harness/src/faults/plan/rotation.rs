@@ -67,25 +67,25 @@ pub(super) fn draw(
     };
     rotation.stalls =
         away == Partitions && rotation.restart.is_none() && weather.has(Stalls) && rng.percent(50);
-    // The typical length of a turn. `duration(max, n)` draws from `max / 2^n` to `max`.
+    // The typical length of a turn.
     let pace = match away {
-        Pauses => rng.duration(scale * 2 / 5, 2).min(scale / 5),
-        _ if rotation.stalls => rng.duration(scale * 7 / 10, 1),
-        _ => rng.duration(scale * 2 / 5, 2),
+        Pauses => rng.divide_by_up_to(scale * 2 / 5, 4).min(scale / 5),
+        _ if rotation.stalls => rng.divide_by_up_to(scale * 7 / 10, 2),
+        _ => rng.divide_by_up_to(scale * 2 / 5, 4),
     };
     let mut strikes = Vec::new();
     let mut at = times.onset;
     for turn in 0..MAX_TURNS * times.repeats() {
         // Make some rounds short, so that the next fault interrupts an election or a catch-up.
         let lasts = if turn > 0 && rng.percent(20) {
-            rng.duration(pace / 2, 4)
+            rng.divide_by_up_to(pace / 2, 16)
         } else {
-            rng.duration(pace * 4 / 3, 1)
+            rng.divide_by_up_to(pace * 4 / 3, 2)
         };
         strikes.extend(rotation.turn(rng, at, lasts));
         // Wait between pauses, so that the old leader resumes while its successor is running. Only
         // then can the two conflict.
-        at += lasts + if away == Pauses { rng.duration(pace / 2, 2) } else { Duration::ZERO };
+        at += lasts + if away == Pauses { rng.divide_by_up_to(pace / 2, 4) } else { Duration::ZERO };
         if at >= times.storm - scale / 11 {
             break;
         }
@@ -108,26 +108,26 @@ impl Rotation {
         let mut strikes = Vec::new();
         if let Some(restart) = self.restart.filter(|_| rng.percent(75)) {
             if let Some(kind) = self.prelude.filter(|_| rng.percent(75)) {
-                let lead = rng.duration(self.scale / 20, 2).min(at);
+                let lead = rng.divide_by_up_to(self.scale / 20, 4).min(at);
                 // An outage must end before the restart begins. Any other fault lasts until just
                 // after that point, so that a suspended disk change never completes.
                 let lasts = if kind.is_outage() { lead * 9 / 10 } else { lead + MILLISECOND };
                 strikes.push(timed(kind, at - lead, lasts, &[COMMON_SERVER]));
             }
-            strikes.push(timed(restart, at, rng.duration(self.scale / 50, 5), &[COMMON_SERVER]));
+            strikes.push(timed(restart, at, rng.divide_by_up_to(self.scale / 50, 32), &[COMMON_SERVER]));
         }
         // Whether the fault waits until the leader sends a message to a peer.
         let is_at_send = self.away == Kind::Pauses || strikes.is_empty() && rng.percent(50);
         let minority =
             Vec::from_iter((LEADER..=minority(self.servers.len())).filter(|rank| *rank != COMMON_SERVER));
         if self.stalls {
-            let lead = rng.duration(self.scale / 10, 1).min(at);
+            let lead = rng.divide_by_up_to(self.scale / 10, 2).min(at);
             strikes.push(timed(Kind::Stalls, at - lead, lead + lasts, &[LEADER]));
         }
         if self.cuts_off {
             // Isolate the paused leader, so that on resuming it handles old messages and new
             // requests before it learns of its successor.
-            let delay = rng.duration(lasts / 2, 2);
+            let delay = rng.divide_by_up_to(lasts / 2, 4);
             strikes.push(timed(Kind::Partitions, at + delay, lasts - delay + lasts / 16, &minority));
         }
         // Consecutive partitions overlap, so that the old leader never reaches the returning

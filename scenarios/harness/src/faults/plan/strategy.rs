@@ -162,7 +162,7 @@ fn draw_rates(
     // TCP discards copies, and one late segment stops its whole connection.
     let uses_tcp = topology.servers.iter().any(|server| world.has_ever_listened(*server));
     if weather.has(Kind::Links) && !context.checks_progress && rng.percent(if uses_tcp { 4 } else { 40 }) {
-        let (fast, late) = (Duration::from_millis(1), rng.duration(LATE, 3));
+        let (fast, late) = (Duration::from_millis(1), rng.divide_by_up_to(LATE, 8));
         let slow_share = Ratio::percent(if uses_tcp { 1 } else { 2 << rng.below(4) });
         let latency = Latency::TwoHumped { fast: (fast, 5 * fast), slow: (late / 20, late), slow_share };
         rates.link = Some(LinkConfig {
@@ -190,7 +190,7 @@ fn draw_rare_crashes(
     exists.then(|| PointCrashes {
         point: CrashPoint::Synced,
         per_million: 200_000 + rng.below(350_000),
-        lasts: rng.duration(Duration::from_millis(200), 5),
+        lasts: rng.divide_by_up_to(Duration::from_millis(200), 32),
         power: power && (!points && !crashes || rng.percent(50)),
         prefers_rare_from: Some(longest.filter(|_| rng.percent(50)).map_or(any_time, TimedFault::end)),
     })

@@ -172,7 +172,7 @@ pub(super) fn hold(weather: &Weather, view: &StormView<'_>, rng: &mut SmallRng) 
     }) else {
         return Vec::new();
     };
-    let lasts = rng.duration(MAX_HOLD, 4);
+    let lasts = rng.divide_by_up_to(MAX_HOLD, 16);
     let fault = Fault::new(Kind::Holds, FaultTargets::at(view.world, &[event.node]), lasts, Fault::PLAIN);
     vec![PlanStep::Begin(Fault { label: Some(HOLD), ..fault }), PlanStep::Sleep(lasts), PlanStep::End(HOLD)]
 }
@@ -252,7 +252,7 @@ impl WalkPlanner {
         self.servers.iter().copied().filter(|server| !self.away.contains(server)).collect()
     }
 
-    /// Draws what the next round waits for. `rng.duration(max, n)` is between `max / 2^n` and `max`.
+    /// Draws what the next round waits for.
     fn wait(&mut self, view: &StormView<'_>) -> Wait {
         let (present, scale, has_workload) = (self.present(), self.times.scale, self.has_workload);
         let (rng, odds) = (&mut self.rng, &self.odds);
@@ -267,7 +267,7 @@ impl WalkPlanner {
         } else if self.rounds == 0 {
             for_writes(1 + rng.below(8))
         } else if present.is_empty() {
-            for_time(rng.duration(scale / 4, 5))
+            for_time(rng.divide_by_up_to(scale / 4, 32))
         } else if rng.percent(at_events) {
             let is_focused =
                 self.line.is_none() && !self.returned.is_empty() && rng.percent(odds.returned_server);
@@ -277,7 +277,7 @@ impl WalkPlanner {
             let event = Some(self.line.map_or(any, |line| EventPattern::Text(line.into())));
             Wait { event, targets, ..for_writes(WRITES_PER_EVENT) }
         } else if rng.percent(odds.time) {
-            for_time(rng.duration(scale / 2, 2))
+            for_time(rng.divide_by_up_to(scale / 2, 4))
         } else {
             let least = match !self.away.is_empty() && rng.percent(odds.long_lag) {
                 true => (2 * MANY_WRITES) << rng.below(2),
@@ -322,7 +322,7 @@ impl WalkPlanner {
         }
         if let Some((kind, victim)) = brief.zip(victim).filter(|_| brief != Some(Kind::Holds)) {
             // A fault of the disk must last until the server uses it.
-            let lasts = rng.duration(self.times.scale / if kind.restarts() { 160 } else { 20 }, 5);
+            let lasts = rng.divide_by_up_to(self.times.scale / if kind.restarts() { 160 } else { 20 }, 32);
             steps.push(PlanStep::Begin(Fault::new(
                 kind,
                 FaultTargets::at(view.world, &[victim]),

@@ -52,13 +52,13 @@ impl FaultControl {
         let kinds = weather.in_edition(self.setup.story.edition).allowed(KINDS);
         let rng = &mut SmallRng(RandomStream::Weather("forming").open(self.world).next_u64());
         // Some seeds strike in the first milliseconds, and others spread their faults over seconds.
-        let max_gap = rng.duration(MAX_GAP, 4);
+        let max_gap = rng.divide_by_up_to(MAX_GAP, 16);
         let step = step.shared();
         let mut has_struck = false;
         let faults = async {
             for _ in 0..MAX_FAULTS {
-                let has_ended = timeout(rng.duration(max_gap, 3), step.clone()).await.is_ok();
-                let lasts = rng.duration(MAX_DURATION, 6);
+                let has_ended = timeout(rng.divide_by_up_to(max_gap, 8), step.clone()).await.is_ok();
+                let lasts = rng.divide_by_up_to(MAX_DURATION, 64);
                 let Some((kind, server)) = rng.pick(&kinds).zip(rng.pick(servers)).filter(|_| !has_ended)
                 else {
                     return;
