@@ -114,7 +114,7 @@ impl MemberChange {
 
     /// Returns the change with this name.
     pub fn named(name: &str) -> Option<Self> {
-        [Self::Leave, Self::Join].into_iter().find(|it| it.name() == name)
+        [Self::Leave, Self::Join].into_iter().find(|change| change.name() == name)
     }
 }
 
@@ -127,7 +127,6 @@ pub struct MembershipHooks {
     pub prepare: Rc<dyn Fn(NodeId)>,
 }
 
-/// An action that has not ended.
 #[derive(Clone)]
 pub(crate) struct RunningAction {
     pub(crate) name: String,
@@ -136,7 +135,7 @@ pub(crate) struct RunningAction {
     /// The outcome of the latest attempt on each server.
     pub(crate) attempts: BTreeMap<NodeId, ActionEnd>,
     /// Whether a fault began while it ran.
-    pub(super) was_struck: bool,
+    was_struck: bool,
 }
 
 #[derive(PartialEq)]
@@ -145,6 +144,9 @@ struct ActionFailure {
     server: NodeId,
 }
 
+/// The actions of a test and what has become of them. Each execution calls `begin`, then `note_attempt` for every
+/// server that it asks, and then `end` or `abandon`.
+#[derive(Default)]
 pub(crate) struct Actions {
     pub(crate) all: BTreeMap<String, Action>,
     pub(super) changes: Option<MembershipHooks>,
@@ -152,7 +154,7 @@ pub(crate) struct Actions {
     pub(crate) limit: usize,
     pub(crate) first_timeout: Duration,
     /// The number of actions that have begun, which is also the key of the latest.
-    pub(super) begun: u64,
+    begun: u64,
     pub(crate) running: BTreeMap<u64, RunningAction>,
     /// The latest duration of each action, by name.
     pub(crate) durations: BTreeMap<String, Duration>,
@@ -168,54 +170,34 @@ pub(crate) struct Actions {
     failures: Vec<ActionFailure>,
     /// For each server, the latest of its starts after which it was seen to be ready.
     pub(super) ready_starts: BTreeMap<NodeId, u64>,
-    pub(crate) has_had_fault: bool,
+    has_had_fault: bool,
     /// Whether an action has begun that may remove a member.
     pub(crate) may_have_removed_member: bool,
 }
 
-impl Default for Actions {
-    fn default() -> Actions {
-        Actions {
-            all: BTreeMap::new(),
-            changes: None,
-            limit: 1,
-            first_timeout: FIRST_TIMEOUT,
-            begun: 0,
-            running: BTreeMap::new(),
-            durations: BTreeMap::new(),
-            timed_out: BTreeMap::new(),
-            counts: BTreeMap::new(),
-            errors: ErrorCounts::default(),
-            output: String::new(),
-            confirmed: BTreeSet::new(),
-            failures: Vec::new(),
-            ready_starts: BTreeMap::new(),
-            has_had_fault: false,
-            may_have_removed_member: false,
-        }
-    }
-}
-
 impl Actions {
+    pub(super) fn new() -> Actions {
+        Actions { limit: 1, first_timeout: FIRST_TIMEOUT, ..Actions::default() }
+    }
+
     pub(super) fn has_room(&self) -> bool {
         self.running.len() < self.limit
     }
 
     pub(super) fn is_running(&self, name: &str) -> bool {
-        self.running.values().any(|it| it.name == name)
+        self.running.values().any(|running| running.name == name)
     }
 
-    /// Notes that a fault begins now.
     pub(super) fn note_fault(&mut self) {
         self.has_had_fault = true;
         self.confirmed.clear();
-        for running in self.running.values_mut().filter(|it| !it.was_struck) {
+        for running in self.running.values_mut().filter(|running| !running.was_struck) {
             running.was_struck = true;
             self.counts.entry(running.name.clone()).or_default().struck += 1;
         }
     }
 
-    /// Returns the key of the action, which counts as unknown until it ends.
+    /// Notes that an action begins, and returns its key. It counts as unknown until it ends.
     pub(super) fn begin(&mut self, name: &str, target: NodeId, since: Duration) -> u64 {
         self.begun += 1;
         let running =
@@ -225,21 +207,22 @@ impl Actions {
         self.begun
     }
 
-    /// Notes how one attempt has ended.
     pub(super) fn note_attempt(&mut self, name: &str, server: NodeId, outcome: &ActionEnd) {
         let failure = ActionFailure { name: name.into(), server };
         self.failures.retain(|other| *other != failure);
-        self.failures.extend((*outcome != ActionEnd::Done).then_some(failure));
-        if let ActionEnd::Failed(_) | ActionEnd::TimedOut = outcome {
-            let subject = &format!("action {name}");
-            let source =
-                if *outcome == ActionEnd::TimedOut { ErrorSource::Simulator } else { ErrorSource::Program };
-            self.errors.add(QuotedError { subject, text: outcome.describe(), count: 1, source });
+        if *outcome != ActionEnd::Done {
+            self.failures.push(failure);
         }
+        let source = match outcome {
+            ActionEnd::Failed(_) => ErrorSource::Program,
+            ActionEnd::TimedOut => ErrorSource::Simulator,
+            _ => return,
+        };
+        let subject = &format!("action {name}");
+        self.errors.add(QuotedError { subject, text: outcome.describe(), count: 1, source });
     }
 
-    /// Returns whether an action could hang in a correct system: it may be endless, or a fault may have removed its
-    /// peer.
+    /// Returns whether an action could hang in a correct system: it may be endless, or have lost its peer to a fault.
     pub(crate) fn may_hang(&self, name: &str) -> bool {
         self.all.get(name).is_some_and(|action| action.ignores_timeout)
             && (self.has_had_fault || !self.durations.contains_key(name))
@@ -254,17 +237,20 @@ impl Actions {
 
     /// If a fault may have broken an action of this run, returns the servers on which it has last failed.
     pub(crate) fn in_doubt(&self, name: &str) -> Option<Vec<NodeId>> {
-        let failing = Vec::from_iter(self.failures.iter().filter(|it| it.name == name).map(|it| it.server));
+        let failures = self.failures.iter().filter(|failure| failure.name == name);
+        let servers: Vec<_> = failures.map(|failure| failure.server).collect();
         // An action that takes no time has not contacted the system, and may have changed the simulation instead.
         let works = self.confirmed.contains(name) || self.durations.get(name)?.is_zero();
-        (!works || !failing.is_empty()).then_some(failing)
+        if works && servers.is_empty() { None } else { Some(servers) }
     }
 
-    /// Returns how long the action took.
+    /// Counts the outcome of a running action, and returns how long it took.
     pub(super) fn end(&mut self, key: u64, outcome: &ActionEnd, now: Duration) -> Duration {
         let RunningAction { name, since, was_struck, .. } =
             self.running.remove(&key).expect("an action ends once");
-        self.confirmed.extend((*outcome == ActionEnd::Done && !was_struck).then(|| name.clone()));
+        if *outcome == ActionEnd::Done && !was_struck {
+            self.confirmed.insert(name.clone());
+        }
         let counts = self.counts.entry(name.clone()).or_default();
         counts.unknown -= 1;
         match outcome {

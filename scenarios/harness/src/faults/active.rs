@@ -52,12 +52,8 @@ impl Effect {
             | [Full(one, _), Full(other, _)]
             | [SlowDisk(one, _), SlowDisk(other, _)] => one == other,
             [SlowLink(one, _), SlowLink(other, _)] => one == other,
-            [Clock(one, this), Clock(other, that)] => {
-                one == other && discriminant(&this) == discriminant(&that)
-            }
-            [Lossy(one, this), Lossy(other, that)] => {
-                one == other && discriminant(&this) == discriminant(&that)
-            }
+            [Clock(one, x), Clock(other, y)] => one == other && discriminant(&x) == discriminant(&y),
+            [Lossy(one, x), Lossy(other, y)] => one == other && discriminant(&x) == discriminant(&y),
             _ => self == other,
         }
     }
@@ -71,6 +67,8 @@ impl Effect {
     }
 }
 
+/// The effects of all faults that have not ended. Whenever one begins or ends, its setting, such as the latency of one
+/// link, gets the value of the strongest effect that remains, or else its original value.
 #[derive(Default)]
 pub(crate) struct ActiveEffects {
     /// The effects of each fault, in the order in which the faults began.
@@ -94,7 +92,9 @@ impl AppliedEffects {
     pub(super) async fn during(self, work: impl Future) {
         work.await;
         let effects = self.active.faults.borrow_mut().remove(&self.fault);
-        effects.into_iter().flatten().for_each(|effect| self.active.update(self.world, effect));
+        for effect in effects.unwrap_or_default() {
+            self.active.update(self.world, effect);
+        }
     }
 }
 
@@ -109,7 +109,9 @@ impl ActiveEffects {
     pub(super) fn impose(self: &Rc<Self>, world: World, effects: Vec<Effect>) -> AppliedEffects {
         let fault = self.next_fault.replace(self.next_fault.get() + 1);
         self.faults.borrow_mut().insert(fault, effects.clone());
-        effects.into_iter().for_each(|effect| self.update(world, effect));
+        for effect in effects {
+            self.update(world, effect);
+        }
         AppliedEffects { world, active: self.clone(), fault }
     }
 
@@ -167,9 +169,11 @@ impl ActiveEffects {
     /// Returns the effect that decides the setting that `like` changes.
     fn strongest(&self, like: Effect) -> Option<Effect> {
         let faults = self.faults.borrow();
-        faults.values().flatten().copied().filter(|it| it.competes_with(like)).max_by_key(|it| it.strength())
+        let competing = faults.values().flatten().copied().filter(|effect| effect.competes_with(like));
+        competing.max_by_key(|effect| effect.strength())
     }
 
+    /// Brings the world up to date after this effect has begun or ended.
     fn update(&self, world: World, changed: Effect) {
         match self.strongest(changed) {
             Some(effect) => self.apply(world, effect),
@@ -179,11 +183,9 @@ impl ActiveEffects {
 
     fn apply(&self, world: World, effect: Effect) {
         match effect {
-            Effect::Outage(..)
-            | Effect::Unready(_)
-            | Effect::Holding(_)
-            | Effect::Down(_)
-            | Effect::Cut(_) => {}
+            // These only mark a node or link; their faults have already changed it.
+            Effect::Outage(..) | Effect::Unready(_) | Effect::Holding(_) => {}
+            Effect::Down(_) | Effect::Cut(_) => {}
             Effect::Paused(node) => world.pause(node),
             Effect::Clock(node, fault) => world.skew(node, fault),
             Effect::Stalled(node, until) => {
@@ -217,6 +219,7 @@ impl ActiveEffects {
     }
 
     fn restore(&self, world: World, ended: Effect) {
+        use Setting::{Copies, Loss};
         match ended {
             Effect::Outage(..) | Effect::Unready(_) | Effect::Holding(_) | Effect::Stalled(..) => {}
             Effect::Down(node) => {
@@ -229,10 +232,8 @@ impl ActiveEffects {
             Effect::Clock(node, ClockFault::Freeze) => world.skew(node, ClockFault::Thaw),
             Effect::Clock(node, ClockFault::Drift(_)) => world.skew(node, ClockFault::Drift(0)),
             Effect::Clock(node, _) => world.skew(node, ClockFault::Offset(0)),
-            Effect::Lossy(link, Setting::Loss(_)) => {
-                self.apply(world, Effect::Lossy(link, Setting::Loss(Ratio::ZERO)))
-            }
-            Effect::Lossy(link, _) => self.apply(world, Effect::Lossy(link, Setting::Copies(Ratio::ZERO))),
+            Effect::Lossy(link, Loss(_)) => self.apply(world, Effect::Lossy(link, Loss(Ratio::ZERO))),
+            Effect::Lossy(link, _) => self.apply(world, Effect::Lossy(link, Copies(Ratio::ZERO))),
             Effect::Full(node, _) => {
                 if let Some(capacity) = self.capacities.borrow_mut().remove(&node) {
                     world.disk(node, |disk| disk.configure(|config| config.capacity = capacity));

@@ -1,11 +1,12 @@
-//! Performs actions and changes of members. Each has a task of its own, because it may outlast its storm.
+//! Performs administrative actions, such as a compaction, and changes of members. Each has a task of its own, because
+//! it may outlast its storm. It makes *attempts* on one server after another, and records their outcomes in `Actions`.
 
 use std::cell::{RefCell, RefMut};
 use std::future::ready;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::OptionFuture;
+use futures::future::{LocalBoxFuture, OptionFuture};
 use stormglass_checker::Sort;
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, World, task};
@@ -34,6 +35,7 @@ pub(crate) struct Administrator {
 
 #[derive(Clone, Copy)]
 struct StartedAction {
+    /// Its key in `Actions::running`.
     key: u64,
     target: NodeId,
     /// The index of the action's entry in the fault log.
@@ -42,10 +44,12 @@ struct StartedAction {
 
 impl Administrator {
     /// Begins to track the members of one group, and stops the spare servers, which are not members yet.
-    pub(crate) fn manage(&self, rules: Membership, servers: &[NodeId], changes: MembershipHooks) {
-        self.shared.borrow_mut().topology.member_list = Rc::new(MemberList::new(rules, servers));
+    pub(crate) fn manage(&self, membership: Membership, servers: &[NodeId], changes: MembershipHooks) {
+        self.shared.borrow_mut().topology.member_list = Rc::new(MemberList::new(membership, servers));
         self.actions().changes = Some(changes);
-        self.member_list().all(MemberStatus::Spare).into_iter().for_each(|spare| self.stop(spare));
+        for spare in self.member_list().all(MemberStatus::Spare) {
+            self.stop(spare);
+        }
     }
 
     /// Starts an action. If its target refuses, the other servers are asked. With `awaits_ready`, a restarted target
@@ -58,24 +62,22 @@ impl Administrator {
             self.actions().abandon(job.key);
         }
         let (limit, name) = (self.actions().first_timeout, name.to_owned());
-        // `ready_starts` has the latest start after which a server was ready. The first start needs no wait.
-        let has_restarted =
-            self.world.starts(target) > self.actions().ready_starts.get(&target).copied().unwrap_or(1);
-        let begun = (!awaits_ready || !has_restarted).then(|| (action.perform)(target, limit));
+        // The first start of a server needs no wait.
+        let ready_start = self.actions().ready_starts.get(&target).copied().unwrap_or(1);
+        let must_wait = awaits_ready && self.world.starts(target) > ready_start;
+        let immediate = if must_wait { None } else { Some((action.perform)(target, limit)) };
         drop(task::spawn(async move {
-            let mut outcome = match begun {
+            let first = match immediate {
                 Some(attempt) => attempt.await,
                 None if this.becomes_ready(target).await => (action.perform)(target, limit).await,
                 None => ActionEnd::Unknown,
             };
-            let mut asked = target;
-            this.actions().note_attempt(&name, asked, &outcome);
-            for other in this.reachable(action.servers).into_iter().filter(|it| *it != target) {
-                let moves_on =
-                    action.moves_on && matches!(outcome, ActionEnd::Failed(_)) && this.world.is_up(other);
-                if outcome == ActionEnd::Refused || moves_on {
-                    outcome = (action.perform)(other, limit).await;
-                    asked = other;
+            this.actions().note_attempt(&name, target, &first);
+            let (mut asked, mut outcome) = (target, first);
+            for other in this.reachable(action.servers) {
+                let moves_on = action.moves_on && matches!(outcome, ActionEnd::Failed(_));
+                if other != target && (outcome == ActionEnd::Refused || moves_on && this.world.is_up(other)) {
+                    (asked, outcome) = (other, (action.perform)(other, limit).await);
                     this.actions().note_attempt(&name, asked, &outcome);
                 }
             }
@@ -86,10 +88,15 @@ impl Administrator {
         }));
     }
 
+    /// Waits until a server is ready, if the story can tell.
+    fn readiness(&self, server: NodeId) -> OptionFuture<LocalBoxFuture<'static, ()>> {
+        let hook = self.shared.borrow().hooks.ready.clone();
+        hook.map(|until_ready| until_ready(server)).into()
+    }
+
     /// Gives a restarted server time to become ready. Returns whether it is still up.
     async fn becomes_ready(&self, server: NodeId) -> bool {
-        let is_ready = self.shared.borrow().hooks.ready.clone();
-        if timeout(READINESS, OptionFuture::from(is_ready.map(|is_ready| is_ready(server)))).await.is_ok() {
+        if timeout(READINESS, self.readiness(server)).await.is_ok() {
             self.actions().ready_starts.insert(server, self.world.starts(server));
         }
         self.world.is_up(server)
@@ -100,11 +107,9 @@ impl Administrator {
         let (this, job) = (self.clone(), self.begin(name, target, None));
         let action = self.actions().all[name].clone();
         drop(task::spawn(async move {
-            let outcome = this
-                .retry(job, &action.perform, &|| this.reachable(vec![target]), &|it, _| {
-                    *it != ActionEnd::TimedOut
-                })
-                .await;
+            let servers = || this.reachable(vec![target]);
+            let is_final = |outcome: &ActionEnd, _| *outcome != ActionEnd::TimedOut;
+            let outcome = this.retry(job, &action.perform, &servers, &is_final).await;
             this.end(job, outcome);
         }));
     }
@@ -112,13 +117,13 @@ impl Administrator {
     /// Starts to remove a member. It keeps running for the time `lingers` afterwards, and may disturb the others.
     pub(crate) fn remove(&self, member: NodeId, lingers: Duration, entry: Option<usize>) {
         let (this, job) = (self.clone(), self.begin(MemberChange::Leave.name(), member, entry));
-        self.set(member, MemberStatus::Leaving);
+        self.set_status(member, MemberStatus::Leaving);
         drop(task::spawn(async move {
             this.request(job, MemberChange::Leave).await;
             this.world.note_on(member, "the cluster has removed it");
             sleep(lingers).await;
             this.stop(member);
-            this.set(member, MemberStatus::Removed);
+            this.set_status(member, MemberStatus::Removed);
             this.end(job, ActionEnd::Done);
         }));
     }
@@ -126,35 +131,35 @@ impl Administrator {
     /// Starts to add a server that is absent.
     pub(crate) fn add(&self, server: NodeId, entry: Option<usize>) {
         let (this, job) = (self.clone(), self.begin(MemberChange::Join.name(), server, entry));
-        let rules = self.member_list().rules;
-        let wipes = !rules.keeps_data && self.member_list().status(server) == MemberStatus::Removed;
-        self.set(server, MemberStatus::Joining);
+        let membership = self.member_list().membership;
+        let wipes = !membership.keeps_data && self.member_list().status(server) == MemberStatus::Removed;
+        self.set_status(server, MemberStatus::Joining);
         drop(task::spawn(async move {
-            if rules.starts_after_join {
+            if membership.starts_after_join {
                 this.request(job, MemberChange::Join).await;
                 this.start(server, wipes).await;
             } else {
                 this.start(server, wipes).await;
                 this.request(job, MemberChange::Join).await;
             }
-            let is_ready = this.shared.borrow().hooks.ready.clone();
-            OptionFuture::from(is_ready.map(|is_ready| is_ready(server))).await;
-            this.set(server, MemberStatus::Member);
+            this.readiness(server).await;
+            this.set_status(server, MemberStatus::Member);
             this.end(job, ActionEnd::Done);
         }));
     }
 
     /// Repeats a change until it succeeds, so that its outcome is known in the end.
     async fn request(&self, job: StartedAction, direction: MemberChange) {
-        let (perform, member_list) = ((self.changes().request)(direction, job.target), self.member_list());
-        // The leader alone may accept the change. That may be the member that leaves, or the one that joins if an
-        // earlier attempt has taken effect.
+        let perform = (self.changes().request)(direction, job.target);
+        let member_list = self.member_list();
+        // Only the leader may accept it. That may be the one that leaves, or one that an earlier attempt has added.
         let servers = || {
             let may_have_joined = direction == MemberChange::Join && member_list.is_doubtful(job.target);
-            let mut servers = self.reachable(
-                [member_list.all(MemberStatus::Member), member_list.all(MemberStatus::Leaving)].concat(),
-            );
-            servers.extend(Some(job.target).filter(|it| may_have_joined && self.is_running(*it)));
+            let members = [MemberStatus::Member, MemberStatus::Leaving].map(|status| member_list.all(status));
+            let mut servers = self.reachable(members.concat());
+            if may_have_joined && self.is_running(job.target) {
+                servers.push(job.target);
+            }
             servers
         };
         // If a request may still take effect later, its target is marked as doubtful.
@@ -183,12 +188,13 @@ impl Administrator {
             for server in servers() {
                 let since = self.world.now();
                 let outcome = perform(server, limit).await;
-                self.name_of(job).inspect(|name| self.actions().note_attempt(name, server, &outcome));
+                if let Some(name) = self.name_of(job) {
+                    self.actions().note_attempt(&name, server, &outcome);
+                }
+                if let Some(running) = self.actions().running.get_mut(&job.key) {
+                    running.attempts.insert(server, outcome.clone());
+                }
                 has_timed_out |= outcome == ActionEnd::TimedOut;
-                self.actions()
-                    .running
-                    .entry(job.key)
-                    .and_modify(|it| _ = it.attempts.insert(server, outcome.clone()));
                 if is_final(&outcome, self.world.now() - since) {
                     return outcome;
                 }
@@ -204,8 +210,8 @@ impl Administrator {
     /// Returns the servers that run and may be members. Those that are cut off come last.
     fn reachable(&self, mut servers: Vec<NodeId>) -> Vec<NodeId> {
         let (world, topology) = (self.world, &self.shared.borrow().topology);
-        servers
-            .retain(|it| self.is_running(*it) && topology.member_list.status(*it) != MemberStatus::Joining);
+        let is_joining = |server| topology.member_list.status(server) == MemberStatus::Joining;
+        servers.retain(|server| self.is_running(*server) && !is_joining(*server));
         servers.order_by_key(|server| topology.is_cut_from_majority(world, *server));
         servers
     }
@@ -220,6 +226,7 @@ impl Administrator {
         self.shared.borrow_mut().stopped.insert(server, stopped);
     }
 
+    /// Starts a spare or removed server, once no fault keeps it down.
     async fn start(&self, server: NodeId, wipes: bool) {
         while self.shared.borrow().active.outage_of(server).is_some() {
             sleep(FIRST_PAUSE).await;
@@ -241,7 +248,7 @@ impl Administrator {
 
     /// Returns `None` if the action was abandoned.
     fn name_of(&self, job: StartedAction) -> Option<String> {
-        self.actions().running.get(&job.key).map(|it| it.name.clone())
+        self.actions().running.get(&job.key).map(|running| running.name.clone())
     }
 
     fn end(&self, job: StartedAction, outcome: ActionEnd) {
@@ -255,7 +262,7 @@ impl Administrator {
         }
     }
 
-    fn set(&self, server: NodeId, status: MemberStatus) {
+    fn set_status(&self, server: NodeId, status: MemberStatus) {
         self.member_list().set(server, status, self.world.now());
     }
 

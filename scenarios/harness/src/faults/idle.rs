@@ -9,7 +9,6 @@ use futures::channel::oneshot;
 use futures::future::Shared;
 use stormglass_sim::World;
 
-/// The idle periods of a run.
 #[derive(Default)]
 pub(crate) struct IdlePeriods {
     /// The total length of those that have ended.
@@ -26,7 +25,6 @@ struct CurrentPeriod {
 pub(crate) struct IdlePeriod<'a> {
     all: &'a IdlePeriods,
     world: World,
-    began: Duration,
     _wakes_waiters: oneshot::Sender<()>,
 }
 
@@ -35,7 +33,7 @@ impl IdlePeriods {
         let (sender, end) = oneshot::channel();
         let earlier = self.current.replace(Some(CurrentPeriod { since: world.now(), end: end.shared() }));
         assert!(earlier.is_none(), "idle periods do not overlap");
-        IdlePeriod { all: self, world, began: world.now(), _wakes_waiters: sender }
+        IdlePeriod { all: self, world, _wakes_waiters: sender }
     }
 
     /// Returns the virtual time without the idle periods.
@@ -43,7 +41,6 @@ impl IdlePeriods {
         self.current.borrow().as_ref().map_or_else(|| world.now(), |period| period.since) - self.ended.get()
     }
 
-    /// Returns the idle time so far.
     pub(crate) fn total(&self, world: World) -> Duration {
         world.now() - self.busy_time(world)
     }
@@ -59,7 +56,7 @@ impl IdlePeriods {
 
 impl Drop for IdlePeriod<'_> {
     fn drop(&mut self) {
-        self.all.current.take();
-        self.all.ended.update(|ended| ended + (self.world.now() - self.began));
+        let period = self.all.current.take().expect("an idle period ends once");
+        self.all.ended.update(|ended| ended + (self.world.now() - period.since));
     }
 }

@@ -1,5 +1,4 @@
-//! The log of the faults that took effect. The injector writes it; reports, verification runs, `confirm` and `shrink
-//! --sequence` read it.
+//! The log of the faults that took effect, which reports, verification runs, `confirm` and `shrink` read.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,7 +21,7 @@ const LINE_LEAD: u64 = 1_000_000;
 
 #[derive(Default)]
 pub(crate) struct FaultLog {
-    /// The steps of each storm with a strategy.
+    /// The planners' steps, from which a finding replays, for each storm with a fault strategy.
     pub(crate) scripts: Vec<Script>,
     pub(crate) entries: Vec<LoggedFault>,
     pub(crate) missed: Vec<SkipReason>,
@@ -40,7 +39,7 @@ pub(crate) enum SkipReason {
     Role(&'static str),
 }
 
-/// A fault that took effect.
+/// A fault that took effect, in three forms: `text` for people, `parts` for story files, and `applied` for other runs.
 pub(crate) struct LoggedFault {
     pub(super) kind: Kind,
     /// Its time in the world.
@@ -216,9 +215,8 @@ impl AppliedFault {
     /// Returns the times of its beginning, its end and its waits.
     pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut Duration> {
         let waits = self.after.iter_mut().chain(&mut self.until);
-        [&mut self.at, &mut self.end]
-            .into_iter()
-            .chain(waits.flat_map(|wait| [&mut wait.from.at, &mut wait.to.at]))
+        let of_waits = waits.flat_map(|wait| [&mut wait.from.at, &mut wait.to.at]);
+        [&mut self.at, &mut self.end].into_iter().chain(of_waits)
     }
 
     /// Replaces its waits for acknowledged writes by their times.
@@ -231,11 +229,11 @@ impl AppliedFault {
     /// Replaces its waits for disk changes and messages, which a real cluster does not show, by their times.
     /// Returns whether the fault began at such an event.
     pub(crate) fn forget_hidden_events(&mut self) -> bool {
-        let forget = |wait: &mut FinishedWait| {
-            wait.event.take_if(|event| !matches!(event.like, EventPattern::Line(_)))
+        let forget = |wait: &mut Option<FinishedWait>| {
+            wait.as_mut()?.event.take_if(|event| !matches!(event.like, EventPattern::Line(_)))
         };
-        self.until.as_mut().and_then(forget);
-        self.after.as_mut().and_then(forget).is_some()
+        forget(&mut self.until);
+        forget(&mut self.after).is_some()
     }
 }
 
@@ -243,16 +241,20 @@ impl InjectedFault {
     /// Formats the fault as an entry of a `sequence`.
     pub(crate) fn to_toml(&self) -> String {
         let FaultScope { nodes, from, one_way, command, on } = &self.struck;
-        let time = |ns: u64| format!("\"{}ms\"", (ns / 1000) as f64 / 1e3);
+        let time = |ns: u64| json!(format!("{}ms", (ns / 1000) as f64 / 1e3));
         let at = time(self.at_ns.saturating_sub(if on.is_some() { LINE_LEAD } else { 0 }));
-        let mut text = format!("{{ at = {at}, kind = {}", json!(self.kind));
-        text.extend(on.iter().map(|line| format!(", on = {}", json!(line))));
-        text.push_str(&format!(", nodes = {}", json!(nodes)));
-        text.extend((!from.is_empty()).then(|| format!(", from = {}", json!(from))));
-        text.extend(one_way.then_some(", one-way = true"));
-        text.extend(command.iter().map(|name| format!(", command = {}", json!(name))));
-        text.extend(self.variant.iter().map(|variant| format!(", variant = {}", json!(variant))));
-        text.extend((!self.kind.is_instant()).then(|| format!(", for = {}", time(self.lasts_ns))));
-        text + " }"
+        let fields = [
+            ("at", Some(at)),
+            ("kind", Some(json!(self.kind))),
+            ("on", on.as_ref().map(|line| json!(line))),
+            ("nodes", Some(json!(nodes))),
+            ("from", (!from.is_empty()).then(|| json!(from))),
+            ("one-way", one_way.then_some(json!(true))),
+            ("command", command.as_ref().map(|name| json!(name))),
+            ("variant", self.variant.as_ref().map(|variant| json!(variant))),
+            ("for", (!self.kind.is_instant()).then(|| time(self.lasts_ns))),
+        ];
+        let present = fields.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}", value?)));
+        format!("{{ {} }}", present.collect::<Vec<_>>().join(", "))
     }
 }

@@ -41,8 +41,9 @@ impl DataLosses {
     /// Notes that a server has been ready during this time. It has then recovered from any earlier wipe, so the losses
     /// up to that wipe explain no later failure. Damage after the wipe still does, since any read may discover it.
     pub(crate) fn note_ready(&mut self, server: NodeId, during: Range<Duration>) {
-        let own = self.0.iter_mut().rev().filter(|it| it.server == server && it.during.start <= during.start);
-        for loss in own.skip_while(|loss| loss.kind != Kind::Wipes) {
+        let is_earlier = |loss: &&mut DataLoss| loss.server == server && loss.during.start <= during.start;
+        let newest_first = self.0.iter_mut().rev().filter(is_earlier);
+        for loss in newest_first.skip_while(|loss| loss.kind != Kind::Wipes) {
             loss.during.end = loss.during.end.min(during.end);
         }
     }

@@ -60,30 +60,22 @@ struct MemberState {
 /// The servers of the group whose members change. Any other server is always a member of its own group.
 #[derive(Default)]
 pub(crate) struct MemberList {
-    pub(super) rules: Membership,
+    pub(super) membership: Membership,
     states: RefCell<BTreeMap<NodeId, MemberState>>,
 }
 
 impl MemberList {
-    pub(super) fn new(rules: Membership, servers: &[NodeId]) -> Self {
+    pub(super) fn new(membership: Membership, servers: &[NodeId]) -> Self {
         let states = servers.iter().rev().enumerate().map(|(from_end, server)| {
-            let status = if from_end < rules.spares { MemberStatus::Spare } else { MemberStatus::Member };
-            (
-                *server,
-                MemberState {
-                    status,
-                    was_spare: status == MemberStatus::Spare,
-                    is_doubtful: false,
-                    leaves: Vec::new(),
-                },
-            )
+            let was_spare = from_end < membership.spares;
+            let status = if was_spare { MemberStatus::Spare } else { MemberStatus::Member };
+            (*server, MemberState { status, was_spare, is_doubtful: false, leaves: Vec::new() })
         });
-        Self { rules, states: RefCell::new(states.collect_by_insert()) }
+        Self { membership, states: RefCell::new(states.collect_by_insert()) }
     }
 
-    /// Returns the number of members at the beginning.
     pub(crate) fn initial_size(&self) -> usize {
-        self.states.borrow().len() - self.rules.spares
+        self.states.borrow().len() - self.membership.spares
     }
 
     pub(crate) fn has(&self, server: NodeId) -> bool {
@@ -119,7 +111,7 @@ impl MemberList {
 
     /// Returns whether any server has ever begun to join or to leave.
     pub(super) fn has_changed(&self) -> bool {
-        self.all(MemberStatus::Spare).len() < self.rules.spares
+        self.all(MemberStatus::Spare).len() < self.membership.spares
             || self.states.borrow().values().any(|member| !member.leaves.is_empty())
     }
 

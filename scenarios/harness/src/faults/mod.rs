@@ -3,11 +3,11 @@
 //! ```text
 //! plan/ ── step ──► inject/ ──► active ──► the world
 //!                      ├──► administrator ──► the actions of the test
-//!                      └──► the script, which replays the run, and the record of what took effect
+//!                      └──► log: the script, and the faults that took effect
 //! ```
 //!
-//! A planner only looks at the world and returns steps. All waiting is done by the injector, so the same
-//! steps give the same run without their planner.
+//! A planner only looks at the world and returns steps, such as "wait for a write" or "crash the leader". The injector
+//! takes them, and records them in a *script*, which gives the same run again without the planner.
 
 pub(crate) mod actions;
 mod active;

@@ -15,15 +15,14 @@ const LARGE: usize = 4;
 
 #[derive(Default)]
 pub(super) struct PastEvents {
-    /// The patterns of [`Weather::spared_files`](crate::Weather::spared_files).
+    /// The patterns of *spared* files, such as lock files, whose changes trigger no fault.
     pub(super) spared_files: &'static [&'static str],
     /// The servers that were restarted by a fault and have sent nothing since.
     pub(super) recovering: Vec<NodeId>,
     /// The servers whose latest action, apart from printing, was a change to a spared file.
     pub(super) at_spared_file: Vec<NodeId>,
-    /// The number of messages between servers.
+    /// The number and the total size of the messages between servers.
     messages: usize,
-    /// The total size of these messages.
     bytes: usize,
     /// The number of events with each shape.
     pub(super) counts: BTreeMap<u64, u64>,
@@ -42,7 +41,9 @@ impl PastEvents {
         }
         if !matches!(event.action, Action::Printed(_)) {
             self.at_spared_file.retain(|node| *node != event.node);
-            self.at_spared_file.extend(self.spares(event).then_some(event.node));
+            if self.changes_spared_file(event) {
+                self.at_spared_file.push(event.node);
+            }
         }
         if let Action::Sent { to, bytes } = event.action {
             self.recovering.retain(|node| *node != event.node);
@@ -53,14 +54,13 @@ impl PastEvents {
         }
     }
 
-    /// Returns the number of events that were similar to this one.
     pub(super) fn count(&self, event: &Event) -> u64 {
         self.counts.get(&event.shape).copied().unwrap_or_default()
     }
 
     /// Decides whether this event triggers a fault. Events of a rare shape are more likely to.
-    pub(super) fn chooses(&self, choice: &EventOdds, event: &Event, servers: &[NodeId]) -> bool {
-        let is_of_source = match (choice.source, &event.action) {
+    pub(super) fn draw_is_trigger(&self, odds: &EventOdds, event: &Event, servers: &[NodeId]) -> bool {
+        let is_of_source = match (odds.source, &event.action) {
             (EventSource::All, _)
             | (EventSource::Disk, Action::Changes { .. })
             | (EventSource::Log, Action::Printed(_))
@@ -71,12 +71,12 @@ impl PastEvents {
             }
             _ => false,
         };
-        let percent = (choice.if_new / self.count(event).max(1)).max(choice.if_common);
-        is_of_source && SmallRng(choice.salt ^ event.shape).percent(percent)
+        let percent = (odds.if_new / self.count(event).max(1)).max(odds.if_common);
+        is_of_source && SmallRng(odds.salt ^ event.shape).percent(percent)
     }
 
     /// Returns whether an event changes a file at which no fault may strike.
-    pub(super) fn spares(&self, event: &Event) -> bool {
+    pub(super) fn changes_spared_file(&self, event: &Event) -> bool {
         let Action::Changes { path, .. } = &event.action else { return false };
         let name = path.rsplit('/').next().unwrap_or_default();
         self.spared_files.iter().any(|pattern| is_match(pattern, name))

@@ -16,12 +16,12 @@ pub(crate) trait Planner {
     /// Returns the next steps, once the injector has taken all earlier ones, or `None` if the planner has finished.
     fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>>;
 
-    /// Returns whether its faults are periodic.
     fn is_periodic(&self) -> bool {
         false
     }
 }
 
+/// A fixed list of steps, such as those that a finding has recorded.
 impl Planner for Vec<PlanStep> {
     fn next(&mut self, _: &StormView<'_>) -> Option<Vec<PlanStep>> {
         (!self.is_empty()).then(|| std::mem::take(self))
@@ -49,13 +49,14 @@ pub(crate) struct StormView<'a> {
     pub(super) has_room: bool,
     /// The event that has ended the planner's latest wait.
     pub(super) event: Option<&'a Event>,
-    /// The leader that the story has just named.
-    pub(super) named_leader: Option<NodeId>,
+    /// The leader that the story has reported at this instant, if a step has asked it.
+    pub(super) reported_leader: Option<NodeId>,
 }
 
 impl StormView<'_> {
-    /// Returns the candidate that the story has named, or else the one that sends most.
+    /// Returns the candidate that the story has reported as the leader, or else the one that sends most.
     pub(super) fn leader(&self, candidates: &[NodeId]) -> Option<NodeId> {
-        self.named_leader.filter(|it| candidates.contains(it)).or_else(|| self.traffic.busiest(candidates))
+        let reported = self.reported_leader.filter(|node| candidates.contains(node));
+        reported.or_else(|| self.traffic.busiest(candidates))
     }
 }

@@ -1,9 +1,10 @@
-//! Edits recorded storms for `shrink`: their length, their rates, and the times of their faults.
+//! Edits recorded storms for `shrink`: the length and the rates in their [`Script`], which replays a storm, and the
+//! times of their [`AppliedFault`]s, which repeat its faults in another run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::log::{AppliedFault, StormPosition};
+use super::log::AppliedFault;
 use super::planner::Planner;
 use super::step::{Script, StormLength};
 use crate::weather::{FaultPlan, Kind};
@@ -11,7 +12,7 @@ use crate::weather::{FaultPlan, Kind};
 impl Script {
     /// Returns the length that the storm had before it was shrunk.
     pub(crate) fn planned_length(&self) -> Duration {
-        self.shortened_from.map_or(self.lasts, |it| it.lasts)
+        self.shortened_from.map_or(self.lasts, |length| length.lasts)
     }
 
     /// Ends the storm at this time, but never later than planned. The run does not change before that time.
@@ -31,7 +32,9 @@ impl Script {
     /// Calls `keeps` once for each fault rate and once for all periodic faults, and removes them if it returns false.
     pub(crate) fn retain_background(&mut self, mut keeps: impl FnMut() -> bool) {
         self.edit(|Script { rates, .. }| {
-            rates.link.take_if(|_| !keeps());
+            if rates.link.is_some() && !keeps() {
+                rates.link = None;
+            }
             rates.disks.retain(|_| keeps());
             rates.crash_points.retain(|_| keeps());
         });
@@ -52,6 +55,7 @@ impl Script {
     fn edit(&mut self, change: impl FnOnce(&mut Script)) {
         let outdated = self.lines_without_periodic_faults();
         change(self);
+        // The first line is the length. The others that were not about rates describe periodic faults.
         let periodic_faults =
             self.description.iter().skip(1).filter(|line| !outdated.contains(line)).cloned();
         self.description = self.lines_without_periodic_faults().into_iter().chain(periodic_faults).collect();
@@ -76,27 +80,36 @@ pub(crate) struct MaxIntervals {
 
 /// Moves faults to earlier times, in the same order. The number of writes in a wait scales with the wait's duration.
 pub(crate) fn close_gaps(faults: &mut [AppliedFault], gaps: MaxIntervals) {
-    let times = BTreeSet::from_iter(faults.iter_mut().flat_map(AppliedFault::times_mut).map(|time| *time));
-    let waits = Vec::from_iter(faults.iter().flat_map(|it| it.after.iter().chain(&it.until)));
-    let mut moved = BTreeMap::<Duration, Duration>::new();
+    let times: BTreeSet<_> = faults.iter_mut().flat_map(AppliedFault::times_mut).map(|time| *time).collect();
+    let waits: Vec<_> = faults.iter().flat_map(|fault| fault.after.iter().chain(&fault.until)).collect();
+    // The new time of each old one.
+    let mut moved = BTreeMap::new();
+    let [mut old_previous, mut new_previous] = [Duration::ZERO; 2];
     for time in times {
-        // The previous moment, before and after it was moved.
-        let (old, new) = moved.last_key_value().map(|(old, new)| (*old, *new)).unwrap_or_default();
-        let length = time - old;
-        let length = match faults.iter().any(|it| it.at < time && time <= it.end) {
-            _ if old.is_zero() => length.min(gaps.before_first),
-            true => length.min(gaps.during_faults) * gaps.stretch,
-            false => length.min(gaps.between_faults),
+        let interval = time - old_previous;
+        new_previous += if old_previous.is_zero() {
+            interval.min(gaps.before_first)
+        } else if faults.iter().any(|fault| fault.at < time && time <= fault.end) {
+            interval.min(gaps.during_faults) * gaps.stretch
+        } else {
+            interval.min(gaps.between_faults)
         };
-        let is_awaited = waits.iter().any(|it| it.event.is_some() && it.from.at < time && it.to.at == time);
-        moved.insert(time, new + length + gaps.extra_timeout * u32::from(is_awaited));
+        if waits.iter().any(|wait| wait.event.is_some() && wait.from.at < time && wait.to.at == time) {
+            new_previous += gaps.extra_timeout;
+        }
+        moved.insert(time, new_previous);
+        old_previous = time;
     }
-    let counts = waits.iter().flat_map(|it| [it.from, it.to]).filter_map(|it| Some((it.writes?, it.at)));
-    let writes = scaled_writes(&counts.collect(), &moved);
+    let positions = waits.iter().flat_map(|wait| [wait.from, wait.to]);
+    let write_times = positions.filter_map(|position| Some((position.writes?, position.at))).collect();
+    let writes = scaled_writes(&write_times, &moved);
     for fault in faults {
-        fault.times_mut().for_each(|time| *time = moved[time]);
+        for time in fault.times_mut() {
+            *time = moved[time];
+        }
         for wait in fault.after.iter_mut().chain(&mut fault.until) {
-            wait.from.writes.iter_mut().chain(&mut wait.to.writes).for_each(|count| *count = writes[count]);
+            wait.from.writes = wait.from.writes.map(|count| writes[&count]);
+            wait.to.writes = wait.to.writes.map(|count| writes[&count]);
         }
     }
 }
@@ -107,31 +120,29 @@ fn scaled_writes(
     moved: &BTreeMap<Duration, Duration>,
 ) -> BTreeMap<u64, u64> {
     let mut scaled = BTreeMap::new();
-    let [mut old, mut new] = [StormPosition::default(); 2];
+    // The previous count and its time, before and after the move.
+    let (mut old_count, mut old_at) = (0, Duration::ZERO);
+    let (mut new_count, mut new_at) = (0, Duration::ZERO);
     for (&count, &at) in times {
-        let share = if at == old.at {
-            1.0
-        } else {
-            moved[&at].abs_diff(new.at).div_duration_f64(at.abs_diff(old.at))
-        };
-        let more = (count - old.writes.unwrap_or(0)) as f64 * share;
-        let writes = new.writes.unwrap_or(0) + more.ceil() as u64;
-        scaled.insert(count, writes);
-        old = StormPosition { at, writes: Some(count) };
-        new = StormPosition { at: moved[&at], writes: Some(writes) };
+        let (old_interval, new_interval) = (at.abs_diff(old_at), moved[&at].abs_diff(new_at));
+        let factor = if at == old_at { 1.0 } else { new_interval.div_duration_f64(old_interval) };
+        new_count += ((count - old_count) as f64 * factor).ceil() as u64;
+        scaled.insert(count, new_count);
+        (old_count, old_at, new_at) = (count, at, moved[&at]);
     }
     scaled
 }
 
 /// Extends each fault until `gap` before the next one on its server. The faults that were
 /// removed in between may only have kept that server behind. Returns whether any fault has grown.
-pub(crate) fn bridge(faults: &mut [AppliedFault], gap: Duration) -> bool {
+pub(crate) fn extend_to_next_fault(faults: &mut [AppliedFault], gap: Duration) -> bool {
     let mut has_grown = false;
     let mut rest = faults;
     while let [fault, later @ ..] = rest {
-        let next = later.iter().find(|it| it.targets.iter().any(|target| fault.targets.contains(target)));
-        if let Some(next) = next.filter(|it| it.at > fault.end + gap && !fault.kind.is_instant()) {
-            fault.end = next.at - gap;
+        let shares_target = |other: &&AppliedFault| other.targets.iter().any(|at| fault.targets.contains(at));
+        let next_start = later.iter().find(shares_target).map_or(Duration::ZERO, |next| next.at);
+        if next_start > fault.end + gap && !fault.kind.is_instant() {
+            fault.end = next_start - gap;
             fault.until = None;
             has_grown = true;
         }
@@ -142,11 +153,13 @@ pub(crate) fn bridge(faults: &mut [AppliedFault], gap: Duration) -> bool {
 
 /// Makes faults depend less on luck. They begin at fixed times instead of at events, only the first one looks up the
 /// leader, and all begin `margin` later except for disk faults, which thus get a head start.
-pub(crate) fn widen(faults: &mut [AppliedFault], margin: Duration) {
+pub(crate) fn fix_times(faults: &mut [AppliedFault], margin: Duration) {
     for (index, fault) in faults.iter_mut().enumerate() {
         fault.after = None;
         fault.until = None;
-        fault.leader.take_if(|_| index > 0);
+        if index > 0 {
+            fault.leader = None;
+        }
         fault.end += margin;
         if !matches!(fault.kind, Kind::WriteErrors | Kind::SyncErrors | Kind::Stalls | Kind::FullDisks) {
             fault.at += margin;
@@ -185,8 +198,8 @@ mod tests {
     #[test]
     fn a_fault_grows_until_shortly_before_the_next_one_on_its_server() {
         let mut faults = [crash(0, 1), crash(1, 4), crash(0, 9)];
-        assert!(bridge(&mut faults, SECOND));
-        assert!(!bridge(&mut faults, SECOND));
+        assert!(extend_to_next_fault(&mut faults, SECOND));
+        assert!(!extend_to_next_fault(&mut faults, SECOND));
         assert_eq!(faults.map(|it| it.end.as_secs()), [8, 5, 10]);
     }
 }

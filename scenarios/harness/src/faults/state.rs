@@ -50,7 +50,7 @@ pub(crate) struct StormState {
 
 impl StormState {
     pub(crate) fn new(has_operator: bool) -> Self {
-        Self { has_operator, ..Self::default() }
+        Self { has_operator, actions: Actions::new(), ..Self::default() }
     }
 
     pub(crate) fn is_stopped(&self, server: NodeId) -> bool {
@@ -98,15 +98,13 @@ pub(crate) struct WorkloadProgress {
     pub(crate) wants_reads: bool,
     /// Whether the test has the check `progress`.
     pub(crate) is_checked: bool,
-    /// Whether that check is waiting for a connected majority that has stopped serving. Meanwhile faults must not
-    /// change.
+    /// Whether that check is waiting for a connected majority that has stopped serving. Faults must not change then.
     pub(crate) is_stalled: bool,
     /// The total time of such waits in this storm.
     pub(crate) stalled_for: Duration,
 }
 
 impl WorkloadProgress {
-    /// Sets the number of acknowledged writes.
     pub(crate) fn update(&mut self, writes: u64) {
         if std::mem::replace(&mut self.writes, writes) < writes {
             self.next_write = None;

@@ -9,10 +9,11 @@ use crate::support::is_default;
 use crate::support::json::{bits, nanos};
 use crate::weather::{FaultRates, Kind, PartitionShape, Setting};
 
-/// All that the planners of one storm have decided.
+/// All that the planners of one storm have decided. A finding stores it, and replays the storm from it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Script {
+    /// The names of the fault strategies that planned the storm.
     pub(crate) strategies: Vec<String>,
     /// The lines that describe the storm's length, rates and periodic faults in reports.
     pub(crate) description: Vec<String>,
@@ -110,7 +111,6 @@ pub(super) struct EventOdds {
     pub(super) if_common: u64,
 }
 
-/// A class of events.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum EventSource {
@@ -177,12 +177,12 @@ pub(super) struct FaultTargets {
     /// The other end of the links; if it is empty, all other servers.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) others: Vec<NodeSelector>,
-    /// The servers that come first in the order that `NodeSelector::Rank` indexes. An empty list means all servers.
+    /// The servers that come first in the *ranking*, which `NodeSelector::Rank` indexes. If empty, all servers.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) among: Vec<String>,
     /// How the servers of `among` are ordered. With `None` they keep their order.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) roles: Option<ServerOrder>,
+    #[serde(skip_serializing_if = "is_default", rename = "roles")]
+    pub(super) order: Option<ServerOrder>,
 }
 
 /// A node, by its name or by its role.
@@ -190,7 +190,7 @@ pub(super) struct FaultTargets {
 #[serde(rename_all = "snake_case")]
 pub(super) enum NodeSelector {
     Node(String),
-    /// The server at this position in the order that `among` and `roles` of `FaultTargets` give.
+    /// The server at this position in the order that `among` and `order` of `FaultTargets` give.
     Rank(usize),
     /// The most recent leader other than the current one.
     FormerLeader,
@@ -198,8 +198,7 @@ pub(super) enum NodeSelector {
     Printer,
 }
 
-/// An order of the servers. It is fixed at the first step that has it, so that later ones can return to the same
-/// server.
+/// An order of the servers. The first step that has it fixes it, so that later ones can return to the same server.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct ServerOrder {
     /// The number that shuffles them.
@@ -222,15 +221,25 @@ impl ServerOrder {
     }
 }
 
+impl Wait {
+    pub(super) fn for_time(timeout: Duration) -> Self {
+        Self { timeout, ..Self::default() }
+    }
+
+    pub(super) fn for_event(event: EventPattern, targets: FaultTargets, timeout: Duration) -> Self {
+        Self { writes: None, event: Some(event), targets, timeout }
+    }
+}
+
 impl FaultTargets {
     pub(super) fn at(world: World, nodes: &[NodeId]) -> Self {
         let nodes = nodes.iter().map(|node| NodeSelector::Node(world.name(*node))).collect();
         Self { nodes, ..Self::default() }
     }
 
-    pub(super) fn ranks(roles: ServerOrder, ranks: impl IntoIterator<Item = usize>) -> Self {
+    pub(super) fn ranks(order: ServerOrder, ranks: impl IntoIterator<Item = usize>) -> Self {
         let nodes = ranks.into_iter().map(NodeSelector::Rank).collect();
-        Self { nodes, roles: Some(roles), ..Self::default() }
+        Self { nodes, order: Some(order), ..Self::default() }
     }
 }
 
@@ -239,8 +248,11 @@ impl Fault {
     /// stalls at any disk change, and a one-way partition blocks what the targets send.
     pub(super) const PLAIN: u64 = 2;
 
+    /// The value of `random` for a fault that has no details to decide.
+    pub(super) const NO_DETAILS: u64 = 0;
+
     pub(super) fn new(kind: Kind, targets: FaultTargets, lasts: Duration, random: u64) -> Fault {
-        let (label, origin, shape, divides_clients, command, setting) = Default::default();
+        let (label, origin, shape, divides_clients, command, awaits_ready, setting) = Default::default();
         Fault {
             kind,
             targets,
@@ -251,8 +263,8 @@ impl Fault {
             shape,
             divides_clients,
             command,
+            awaits_ready,
             setting,
-            awaits_ready: false,
         }
     }
 }

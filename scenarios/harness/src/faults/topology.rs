@@ -29,7 +29,6 @@ pub(crate) struct Topology {
 }
 
 impl Topology {
-    /// Returns the servers and the clients.
     pub(super) fn nodes(&self) -> Vec<NodeId> {
         [&self.servers[..], &self.clients].concat()
     }
@@ -53,9 +52,9 @@ impl Topology {
     /// Returns the groups with at least three servers, after leaving out exempt servers and those that are no members.
     pub(super) fn quorum_groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups = self.groups.clone();
-        groups.iter_mut().for_each(|group| {
-            group.retain(|node| self.servers.contains(node) && !self.member_list.is_absent(*node))
-        });
+        for group in &mut groups {
+            group.retain(|node| self.servers.contains(node) && !self.member_list.is_absent(*node));
+        }
         groups.retain(|group| minority(group.len()) > 0);
         groups
     }
@@ -63,7 +62,8 @@ impl Topology {
     /// Returns one of the `quorum_groups`, or all servers if there is none.
     pub(super) fn pick_group(&self, random: u64) -> Vec<NodeId> {
         let groups = self.quorum_groups();
-        random.checked_rem(groups.len() as u64).map_or(&self.servers, |at| &groups[at as usize]).clone()
+        let Some(index) = random.checked_rem(groups.len() as u64) else { return self.servers.clone() };
+        groups[index as usize].clone()
     }
 
     pub(super) fn is_cut_from_majority(&self, world: World, server: NodeId) -> bool {
@@ -77,8 +77,7 @@ impl Topology {
         self.servers.iter().copied().filter(can_lead).collect()
     }
 
-    /// Returns whether the servers of a cluster test talk only to clients, so that a cut between them would block
-    /// nothing.
+    /// Returns whether the servers of a cluster test talk only to clients, so that cuts between them block nothing.
     pub(super) fn are_peers_silent(&self, world: World) -> bool {
         let servers = self.groups.concat();
         let has_sent =

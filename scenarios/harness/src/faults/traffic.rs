@@ -1,5 +1,4 @@
-//! Guesses the leader from the traffic, so that faults can target it: a leader sends more to its peers than any of them
-//! does.
+//! Guesses the leader, so that faults can target it: a leader sends more to its peers than any of them does.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -48,14 +47,12 @@ impl PeerTraffic {
         candidates.iter().copied().rev().max_by_key(self.recent_bytes())
     }
 
-    /// Returns the candidate that has recently sent the most bytes, or `None` if another one has
-    /// sent at least 70 % as many.
+    /// Returns the `busiest` candidate, unless another one has sent at least 70 % as many bytes.
     pub(super) fn dominant(&self, candidates: &[NodeId]) -> Option<NodeId> {
         let bytes = self.recent_bytes();
-        let stands_out = |top: &NodeId| {
-            candidates.iter().all(|it| it == top || bytes(it) < bytes(top).map(|most| most / 10 * 7))
-        };
-        self.busiest(candidates).filter(stands_out)
+        let top = self.busiest(candidates)?;
+        let threshold = bytes(&top).map(|most| most / 10 * 7);
+        candidates.iter().all(|other| *other == top || bytes(other) < threshold).then_some(top)
     }
 
     fn recent_bytes(&self) -> impl Fn(&NodeId) -> Option<u64> {

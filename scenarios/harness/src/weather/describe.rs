@@ -15,15 +15,15 @@ impl FaultPlan {
     pub fn lines(&self) -> Vec<String> {
         let mut lines = vec![format!("storm of {}", span(self.lasts))];
         if let Some(link) = &self.rates.link {
-            lines.push(format!("links: {}", LinkText(link)));
+            lines.push(format!("links: {}", describe_link(link)));
         }
         for periodic in &self.periodic_faults {
             let mut line = format!("{}: {periodic}", plural(periodic.kind.name().noun));
             if periodic.kind == Kind::Partitions {
-                let shapes =
-                    if self.shapes.is_empty() { &[PartitionShape::IsolateOne] } else { &self.shapes[..] };
-                line +=
-                    &format!(": {}", Vec::from_iter(shapes.iter().map(PartitionShape::to_string)).join(", "));
+                let default = [PartitionShape::default()];
+                let shapes = if self.shapes.is_empty() { &default } else { &self.shapes[..] };
+                let names: Vec<_> = shapes.iter().map(PartitionShape::to_string).collect();
+                line += &format!(": {}", names.join(", "));
             }
             lines.push(line);
         }
@@ -32,8 +32,8 @@ impl FaultPlan {
             let freezes = if *freezes { ", freezes" } else { "" };
             lines.push(format!("clocks: {periodic}: jumps up to {jump}, drift up to {drift} ppm{freezes}"));
         }
-        for crashes @ PointCrashes { point, lasts, power, prefers_rare_from, .. } in &self.rates.crash_points
-        {
+        for crashes in &self.rates.crash_points {
+            let PointCrashes { point, lasts, power, prefers_rare_from, .. } = crashes;
             let outage = if *power { "power losses" } else { "crashes" };
             let place = match point {
                 CrashPoint::Synced if prefers_rare_from.is_some() => "right after a rare fsync",
@@ -43,9 +43,9 @@ impl FaultPlan {
             let probability = Ratio::from_f64(crashes.probability());
             lines.push(format!("{outage} {place}: {probability} at first, for {}", span(*lasts)));
         }
-        lines.extend(
-            self.rates.disks.iter().map(|it| format!("disks: {} {}", it.rate, disk_fault(it.kind).name())),
-        );
+        for disk in &self.rates.disks {
+            lines.push(format!("disks: {} {}", disk.rate, disk_fault(disk.kind).name()));
+        }
         lines
     }
 }
@@ -56,37 +56,23 @@ impl fmt::Display for PeriodicFault {
     }
 }
 
-struct LinkText<'a>(&'a LinkConfig);
-
-impl fmt::Display for LinkText<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0.latency {
-            Latency::Constant(delay) => write!(f, "{} each", span(delay))?,
-            Latency::Uniform(low, high) => write!(f, "{} to {}", span(low), span(high))?,
-            Latency::Exponential { min, mean } => {
-                write!(f, "{} and exponentially {} more", span(min), span(mean))?
-            }
-            Latency::LogNormal { min, median, .. } => {
-                write!(f, "{} and log-normally {} more", span(min), span(median))?;
-            }
-            Latency::TwoHumped { fast, slow, slow_share } => {
-                write!(
-                    f,
-                    "{} to {}, but {slow_share} take {} to {}",
-                    span(fast.0),
-                    span(fast.1),
-                    span(slow.0),
-                    span(slow.1)
-                )?;
-            }
+fn describe_link(link: &LinkConfig) -> String {
+    let range = |(low, high)| format!("{} to {}", span(low), span(high));
+    let mut text = match link.latency {
+        Latency::Constant(delay) => format!("{} each", span(delay)),
+        Latency::Uniform(low, high) => range((low, high)),
+        Latency::Exponential { min, mean } => format!("{} and exponentially {} more", span(min), span(mean)),
+        Latency::LogNormal { min, median, .. } => {
+            format!("{} and log-normally {} more", span(min), span(median))
         }
-        for (name, ratio) in
-            [("lost", self.0.loss), ("duplicated", self.0.duplicate), ("reordered", self.0.reorder)]
-        {
-            if ratio != Ratio::ZERO {
-                write!(f, ", {ratio} {name}")?;
-            }
+        Latency::TwoHumped { fast, slow, slow_share } => {
+            format!("{}, but {slow_share} take {}", range(fast), range(slow))
         }
-        Ok(())
+    };
+    for (name, ratio) in [("lost", link.loss), ("duplicated", link.duplicate), ("reordered", link.reorder)] {
+        if ratio != Ratio::ZERO {
+            text += &format!(", {ratio} {name}");
+        }
     }
+    text
 }

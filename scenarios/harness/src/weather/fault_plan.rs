@@ -18,8 +18,7 @@ pub(crate) struct PeriodicFault {
     pub(crate) lasts: Duration,
 }
 
-/// The random faults of one seed: the kinds that exist in the run, and their rates. Drawn once per run, and
-/// printed with a failure.
+/// The random faults of one seed: the kinds that exist in the run, and their rates. A failure prints them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultPlan {
     pub(crate) lasts: Duration,
@@ -30,7 +29,6 @@ pub struct FaultPlan {
     pub(crate) clocks: Option<ClockFaults>,
 }
 
-/// The clock faults of one seed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct ClockFaults {
     pub(crate) periodic: PeriodicFault,
@@ -56,121 +54,125 @@ impl FaultPlan {
     /// Draws the periodic faults and rates of a plan from the streams `weather/…` of the world. A storm may replace the
     /// periodic faults by episodes, which are groups of related faults.
     pub fn draw(weather: &Weather, world: World) -> FaultPlan {
-        let lasts =
-            draw_duration(RandomStream::Weather("length").open(world), weather.lasts.0, weather.lasts.1);
-        let (kinds, mut plan) = (EnabledKinds::draw(weather, world), FaultPlan::calm(lasts));
+        let (shortest, longest) = weather.lasts;
+        let mut plan =
+            FaultPlan::calm(draw_duration(RandomStream::Weather("length").open(world), shortest, longest));
+        let kinds = EnabledKinds::draw(weather, world);
         for kind in [Kind::Partitions, Kind::Clocks, Kind::Crashes, Kind::PowerLosses, Kind::Pauses] {
             let stream = RandomStream::Kind(kind.name()).open(world);
-            if !(weather.has(kind) && (weather.every_kind || stream.chance(kinds.probability))) {
-                continue;
+            if weather.has(kind) && (weather.every_kind || stream.chance(kinds.probability)) {
+                plan.add_periodic(kind, stream, weather);
             }
-            let longest = Duration::from_secs(match kind {
-                Kind::Pauses => 20,
-                Kind::Crashes | Kind::PowerLosses => 3,
-                _ => 5,
-            });
-            let every =
-                draw_duration(stream, Duration::from_millis(50), lasts.max(Duration::from_millis(51)));
-            let periodic = PeriodicFault {
-                kind,
-                every,
-                lasts: draw_duration(stream, Duration::from_millis(10), longest),
-            };
-            if kind == Kind::Clocks {
-                plan.clocks = Some(ClockFaults {
-                    periodic,
-                    jump: stream.log_uniform(1e6, 6e10) as i64,
-                    drift: stream.log_uniform(1.0, 1e5) as i64,
-                    freezes: stream.chance(Ratio::percent(25)) && weather.freezes,
-                });
-                continue;
-            }
-            if kind == Kind::Partitions {
-                plan.shapes = PartitionShape::ALL.into_iter().filter(|_| stream.below(2) == 0).collect();
-            }
-            plan.periodic_faults.push(periodic);
         }
         plan.rates.link = weather.has(Kind::Links).then(|| draw_link(&kinds));
         plan.rates.disks = draw_disks(&kinds, weather);
         if weather.has(Kind::CrashPoints) {
-            plan.rates.crash_points = draw_crash_points(&kinds, weather.has(Kind::PowerLosses));
+            plan.rates.crash_points = draw_crash_points(&kinds, weather);
         }
         plan
     }
 
-    /// Returns whether the storm may pass without a fault.
-    pub(crate) fn is_mild(&self) -> bool {
-        let mut periodic_faults =
-            self.periodic_faults.iter().copied().chain(self.clocks.map(|clocks| clocks.periodic));
+    /// Draws how often and for how long a kind strikes, and the details of partitions and clock faults.
+    fn add_periodic(&mut self, kind: Kind, stream: Stream, weather: &Weather) {
+        let longest = Duration::from_secs(match kind {
+            Kind::Pauses => 20,
+            Kind::Crashes | Kind::PowerLosses => 3,
+            _ => 5,
+        });
+        let every =
+            draw_duration(stream, Duration::from_millis(50), self.lasts.max(Duration::from_millis(51)));
+        let lasts = draw_duration(stream, Duration::from_millis(10), longest);
+        let periodic = PeriodicFault { kind, every, lasts };
+        if kind == Kind::Clocks {
+            let jump = stream.log_uniform(1e6, 6e10) as i64;
+            let drift = stream.log_uniform(1.0, 1e5) as i64;
+            let freezes = stream.chance(Ratio::percent(25)) && weather.freezes;
+            self.clocks = Some(ClockFaults { periodic, jump, drift, freezes });
+        } else {
+            self.periodic_faults.push(periodic);
+        }
+        if kind == Kind::Partitions {
+            // Each shape is used in half of the seeds.
+            self.shapes = PartitionShape::ALL.into_iter().filter(|_| stream.below(2) == 0).collect();
+        }
+    }
+
+    /// Returns the periodic faults, including those of clocks.
+    pub(crate) fn all_periodic(&self) -> impl Iterator<Item = PeriodicFault> {
+        self.periodic_faults.iter().copied().chain(self.clocks.map(|clocks| clocks.periodic))
+    }
+
+    pub(crate) fn may_have_no_fault(&self) -> bool {
         let is_reliable = |link: &LinkConfig| [link.loss, link.duplicate, link.reorder] == [Ratio::ZERO; 3];
         // An interval is at most 2.1 times its mean.
-        periodic_faults.all(|periodic| periodic.every.mul_f64(2.1) >= self.lasts)
+        self.all_periodic().all(|periodic| periodic.every.mul_f64(2.1) >= self.lasts)
             && self.rates.link.as_ref().is_none_or(is_reliable)
             && self.rates.disks.is_empty()
             && self.rates.crash_points.is_empty()
     }
 
-    /// Turns on the message faults and crash points that the weather allows, if the storm might otherwise have no
-    /// fault.
+    /// Turns on the allowed message faults and crash points, if the storm might otherwise have no fault.
     pub(crate) fn ensure_fault(&mut self, weather: &Weather, world: World) {
-        if self.is_mild() {
+        if self.may_have_no_fault() {
             let all = EnabledKinds { world, probability: Ratio::ONE };
             self.rates.link = weather.has(Kind::Links).then(|| draw_link(&all));
             if weather.has(Kind::CrashPoints) {
-                // Plain crashes, without power losses.
-                self.rates.crash_points = draw_crash_points(&all, false);
+                self.rates.crash_points = draw_crash_points(&all, &weather.without(Kind::PowerLosses));
             }
         }
     }
 
-    /// Removes the periodic partitions and outages, so that another planner can place its own. Unless `keeps_disks`,
-    /// also removes the disk rates, because errors on all disks would hide the effect of a fault on one.
-    pub(crate) fn leave_room(&mut self, keeps_disks: bool) {
+    /// Removes the periodic partitions and outages, so that another planner can place its own. The disk rates usually
+    /// go too, because errors on all disks would hide the effect of a fault on one.
+    pub(crate) fn make_room_for_episodes(&mut self, keeps_disk_rates: bool) {
         self.periodic_faults.clear();
-        self.rates.disks.retain(|_| keeps_disks);
+        if !keeps_disk_rates {
+            self.rates.disks.clear();
+        }
     }
 }
 
 /// Draws disk faults after which synced data is still there: operations that fail or are slow.
 fn draw_disks(kinds: &EnabledKinds, weather: &Weather) -> Vec<DiskRate> {
-    let draw = |name, kind| {
-        let stream = kinds.exists(RandomStream::Weather(name), weather.has(kind))?;
-        Some(DiskRate { kind, rate: Ratio::from_f64(stream.log_uniform(0.002, 0.2)) })
-    };
-    let drawn = [
-        draw("disks/sync", Kind::SyncErrors),
-        draw("disks/read", Kind::ReadErrors),
-        draw("disks/write", Kind::WriteErrors),
-        draw("disks/stall", Kind::Stalls),
-    ];
-    drawn.into_iter().flatten().collect()
+    let mut rates = Vec::new();
+    for (name, kind) in [
+        ("disks/sync", Kind::SyncErrors),
+        ("disks/read", Kind::ReadErrors),
+        ("disks/write", Kind::WriteErrors),
+        ("disks/stall", Kind::Stalls),
+    ] {
+        let stream = RandomStream::Weather(name).open(kinds.world);
+        if weather.has(kind) && stream.chance(kinds.probability) {
+            rates.push(DiskRate { kind, rate: Ratio::from_f64(stream.log_uniform(0.002, 0.2)) });
+        }
+    }
+    rates
 }
 
-/// Draws the crashes right after a sync and right before a reply. With `power`, they may be power losses.
-fn draw_crash_points(kinds: &EnabledKinds, power: bool) -> Vec<PointCrashes> {
-    let drawn = [CrashPoint::Synced, CrashPoint::Replying].map(|point| {
-        let stream = kinds.exists(RandomStream::Kind(point.into()), true)?;
+/// Draws the crashes right after a sync and right before a reply. They may be power losses if the weather has those.
+fn draw_crash_points(kinds: &EnabledKinds, weather: &Weather) -> Vec<PointCrashes> {
+    let draw = |point: CrashPoint| {
+        let stream = kinds.stream_if_enabled(RandomStream::Kind(point.into()))?;
         Some(PointCrashes {
             point,
             per_million: stream.log_uniform(5e3, 5e5) as u64,
             lasts: draw_duration(stream, Duration::from_millis(10), Duration::from_secs(3)),
-            power: power && stream.chance(Ratio::percent(50)),
+            power: weather.has(Kind::PowerLosses) && stream.chance(Ratio::percent(50)),
             prefers_rare_from: None,
         })
-    });
-    drawn.into_iter().flatten().collect()
+    };
+    [CrashPoint::Synced, CrashPoint::Replying].into_iter().filter_map(draw).collect()
 }
 
-/// Decides which kinds of faults exist in a run (Groce et al., "Swarm Testing", ISSTA 2012).
+/// The probability with which each kind of fault exists in a run (Groce et al., "Swarm Testing", ISSTA 2012).
 struct EnabledKinds {
     world: World,
     probability: Ratio,
 }
 
 impl EnabledKinds {
-    /// In half of the seeds each kind exists with a probability of one half. With a dozen kinds hardly any of
-    /// these seeds has only one or two. So the other half of the seeds has about two kinds, however many
-    /// there are.
+    /// In half of the seeds each kind exists with a probability of one half. With a dozen kinds hardly any of these
+    /// seeds has only one or two. So the other half of the seeds has about two kinds, however many there are.
     fn draw(weather: &Weather, world: World) -> Self {
         let few = RandomStream::Weather("few").open(world).chance(Ratio::percent(50));
         let probability =
@@ -178,10 +180,10 @@ impl EnabledKinds {
         Self { world, probability }
     }
 
-    /// Returns the stream of a kind of fault if it exists in this run.
-    fn exists(&self, kind: RandomStream<'_>, allowed: bool) -> Option<Stream> {
+    /// Draws whether a kind of fault exists in this run. If so, returns its stream for the further draws.
+    fn stream_if_enabled(&self, kind: RandomStream<'_>) -> Option<Stream> {
         let stream = kind.open(self.world);
-        (allowed && stream.chance(self.probability)).then_some(stream)
+        stream.chance(self.probability).then_some(stream)
     }
 }
 
@@ -198,9 +200,10 @@ pub(crate) fn about(stream: Stream, mean: Duration) -> Duration {
     mean.mul_f64(0.1) + Duration::from_nanos(stream.below(2 * mean.as_nanos().clamp(1, 1 << 62) as u64))
 }
 
+/// Draws the latency of all links, and the shares of messages that they lose, duplicate and reorder.
 fn draw_link(kinds: &EnabledKinds) -> LinkConfig {
     let rate = |name: &str, max: f64| {
-        let stream = kinds.exists(RandomStream::Weather(name), true);
+        let stream = kinds.stream_if_enabled(RandomStream::Weather(name));
         stream.map_or(Ratio::ZERO, |stream| Ratio::from_f64(stream.log_uniform(0.001, max)))
     };
     let stream = RandomStream::Weather("latency").open(kinds.world);

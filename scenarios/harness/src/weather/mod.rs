@@ -32,7 +32,6 @@ pub use crate::support::SmallRng;
 #[deprecated(since = "0.2.0", note = "renamed to `FaultPlan`")]
 pub type Forecast = FaultPlan;
 
-/// The duration of the default storm.
 #[doc(hidden)]
 pub const DEFAULT_STORM: Duration = Duration::from_secs(10);
 
@@ -43,27 +42,21 @@ pub const DEFAULT_KINDS: [Kind; 4] = [Kind::Links, Kind::Partitions, Kind::Crash
 /// The faults of the default storm from edition 3 on: all that a correct, durable server must survive. Wrong clocks and
 /// paused clients are missing, because a protocol with leases may rely on their absence.
 #[doc(hidden)]
+#[rustfmt::skip]
 pub const DURABLE_KINDS: [Kind; 14] = {
     use Kind::*;
     [
-        Links,
-        Partitions,
-        Resets,
-        SlowNodes,
-        Pauses,
-        Crashes,
-        CrashPoints,
-        PowerLosses,
-        Restarts,
-        FullDisks,
-        WriteErrors,
-        SyncErrors,
-        ReadErrors,
-        Stalls,
+        Links, Partitions, Resets, SlowNodes, Pauses,
+        Crashes, CrashPoints, PowerLosses, Restarts,
+        FullDisks, WriteErrors, SyncErrors, ReadErrors, Stalls,
     ]
 };
 
 const SPARED_FILES: &[&str] = &["*.pid", "*.lock"];
+
+fn bit(kind: Kind) -> u32 {
+    1 << kind as u32
+}
 
 /// The kinds of faults that a story tolerates during its storm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,17 +109,20 @@ impl Weather {
         }
     }
 
-    /// Adds the default kinds of an edition, if this weather began as the default one.
+    /// Adds the `DURABLE_KINDS` that the test has not removed, if it has the default weather and edition 3 or later.
     pub(crate) fn in_edition(self, edition: Edition) -> Weather {
-        let Some(removed) = self.removed_defaults.filter(|_| edition.has_all_faults) else { return self };
-        let is_removed = |kind: Kind| removed & 1 << kind as u32 != 0;
+        let removed = match self.removed_defaults {
+            Some(removed) if edition.has_all_faults => removed,
+            _ => return self,
+        };
+        let is_removed = |kind: Kind| removed & bit(kind) != 0;
         // A server that must not crash must not be restarted for another reason either.
         let restarts = |kind: Kind| matches!(kind, Kind::CrashPoints | Kind::Restarts) || kind.fails_disk();
         let is_wanted = |kind: &Kind| !(is_removed(*kind) || is_removed(Kind::Crashes) && restarts(*kind));
         DURABLE_KINDS.into_iter().filter(is_wanted).fold(self, Weather::with)
     }
 
-    /// Returns the default kinds of edition 3 that this weather lacks, if it is a list of the test's.
+    /// Returns the default kinds of edition 3 that this weather lacks, if the test has listed its kinds itself.
     #[doc(hidden)]
     pub fn left_out(&self) -> Vec<Kind> {
         let is_list = self.removed_defaults.is_none();
@@ -171,7 +167,7 @@ impl Weather {
         match kind {
             Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::with),
             _ => Weather {
-                kinds: self.kinds | 1 << kind as u32,
+                kinds: self.kinds | bit(kind),
                 freezes: self.freezes || kind == Kind::Clocks,
                 ..self
             },
@@ -183,8 +179,8 @@ impl Weather {
         match kind {
             Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::without),
             _ => Weather {
-                kinds: self.kinds & !(1 << kind as u32),
-                removed_defaults: self.removed_defaults.map(|removed| removed | 1 << kind as u32),
+                kinds: self.kinds & !bit(kind),
+                removed_defaults: self.removed_defaults.map(|removed| removed | bit(kind)),
                 freezes: self.freezes && kind != Kind::Clocks,
                 ..self
             },
@@ -196,7 +192,7 @@ impl Weather {
     }
 
     pub(crate) fn has(&self, kind: Kind) -> bool {
-        self.kinds & 1 << kind as u32 != 0
+        self.kinds & bit(kind) != 0
     }
 
     /// Returns whether this fault kind is enabled, either directly or as part of another kind.
@@ -219,6 +215,7 @@ impl Weather {
         self.has(Kind::Holds) || self.has(Kind::Stalls) && self.has(Kind::Pauses)
     }
 
+    /// Returns those of the kinds that it `allows`, in their order and with their repetitions.
     pub(crate) fn allowed(&self, kinds: &[Kind]) -> Vec<Kind> {
         kinds.iter().copied().filter(|kind| self.allows(*kind)).collect()
     }
@@ -253,8 +250,7 @@ impl Weather {
         self.with(Kind::Clocks)
     }
 
-    /// Adds clocks that are wrong, drift by up to a tenth, and jump, but never stop: a protocol may rely on a
-    /// bound of the drift.
+    /// Adds clocks that are wrong, jump and drift by up to a tenth, but never stop: a protocol may rely on that bound.
     pub fn running_clocks(self) -> Weather {
         Weather { freezes: self.freezes, ..self.clocks() }
     }
@@ -277,8 +273,7 @@ impl Weather {
         self
     }
 
-    /// Sets the number of servers that may be down or paused at once, which the protocol claims to tolerate.
-    /// The default is 1.
+    /// Sets how many servers may be down or paused at once, which the protocol claims to tolerate. The default is 1.
     pub fn max_down(mut self, servers: usize) -> Weather {
         self.max_down = servers;
         self

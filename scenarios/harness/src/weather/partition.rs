@@ -1,5 +1,4 @@
-//! The shapes of partitions (after Jepsen's nemeses; most failures need only one isolated node, Alquraan et al.
-//! OSDI'18).
+//! The shapes of partitions, after Jepsen's. Most failures need only one isolated node (Alquraan et al., OSDI'18).
 
 use std::fmt;
 
@@ -12,7 +11,6 @@ pub(crate) enum PartitionShape {
     /// The targets are isolated together.
     #[default]
     IsolateOne,
-    /// Two halves.
     Halves,
     /// Two halves, and one node that is connected to both.
     Bridge,
@@ -29,31 +27,32 @@ impl PartitionShape {
     /// Returns the links to cut between the targets and other nodes. If there are too few for the shape, the targets
     /// are isolated. `is_outward` decides the direction of `OneWay`.
     pub(crate) fn cuts(self, targets: &[NodeId], others: &[NodeId], is_outward: bool) -> Vec<NetworkCut> {
-        let others = Vec::from_iter(others.iter().copied().filter(|it| !targets.contains(it)));
+        let others: Vec<_> = others.iter().copied().filter(|node| !targets.contains(node)).collect();
+        if targets.is_empty() || others.is_empty() {
+            return Vec::new();
+        }
         let mut nodes = [targets, &others].concat();
         let half = nodes.len() / 2;
-        match (self, &mut nodes[..]) {
-            _ if targets.is_empty() || others.is_empty() => Vec::new(),
-            (Self::Halves, nodes) => vec![NetworkCut::both(&nodes[..half], &nodes[half..])],
-            (Self::Bridge, nodes) if nodes.len() > 2 => {
+        match self {
+            Self::Halves => vec![NetworkCut::both(&nodes[..half], &nodes[half..])],
+            Self::Bridge if nodes.len() > 2 => {
                 // The first of the others is the bridge.
                 nodes.swap(0, targets.len());
                 let (left, right) = nodes[1..].split_at(half);
                 vec![NetworkCut::both(left, right)]
             }
-            (Self::Ring, nodes) if nodes.len() > 3 => {
-                let apart = |i: usize, j: usize| j >= i + 2 && !(i == 0 && j == nodes.len() - 1);
-                let pairs = (0..nodes.len()).flat_map(|i| (0..nodes.len()).map(move |j| (i, j)));
-                pairs
-                    .filter(|(i, j)| apart(*i, *j))
-                    .map(|(i, j)| NetworkCut::both(&[nodes[i]], &[nodes[j]]))
-                    .collect()
+            Self::Ring if nodes.len() > 3 => {
+                let mut cuts = Vec::new();
+                for (index, node) in nodes.iter().enumerate() {
+                    // Skip the next node, and the last one, which is the other neighbour of the first.
+                    let end = if index == 0 { nodes.len() - 1 } else { nodes.len() };
+                    cuts.extend((index + 2..end).map(|far| NetworkCut::both(&[*node], &[nodes[far]])));
+                }
+                cuts
             }
-            (Self::OneWay, _) if is_outward => {
-                vec![NetworkCut { one_way: true, ..NetworkCut::both(targets, &others) }]
-            }
-            (Self::OneWay, _) => {
-                vec![NetworkCut { one_way: true, ..NetworkCut::both(&others, targets) }]
+            Self::OneWay => {
+                let (from, to) = if is_outward { (targets, &others[..]) } else { (&others[..], targets) };
+                vec![NetworkCut { one_way: true, ..NetworkCut::both(from, to) }]
             }
             _ => vec![NetworkCut::both(targets, &others)],
         }
@@ -72,26 +71,18 @@ impl NetworkCut {
         Self { from: from.to_vec(), to: to.to_vec(), one_way: false }
     }
 
-    /// Puts another node into one of the groups.
-    pub(crate) fn add(&mut self, node: NodeId, to_first: bool) {
-        if to_first { &mut self.from } else { &mut self.to }.push(node);
-    }
-
     /// Returns the links that it cuts, each as sender and receiver.
     pub(crate) fn links(&self) -> Vec<[NodeId; 2]> {
         let forth = self.from.iter().flat_map(|from| self.to.iter().map(|to| [*from, *to]));
-        forth.clone().chain(forth.filter(|_| !self.one_way).map(|[from, to]| [to, from])).collect()
+        let back = forth.clone().map(|[from, to]| [to, from]);
+        if self.one_way { forth.collect() } else { forth.chain(back).collect() }
     }
 
     /// Describes it: `db1 from db2, db3`.
     pub(crate) fn describe(&self, world: World) -> String {
-        let names = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| world.name(*node))).join(", ");
-        format!(
-            "{} {} {}",
-            names(&self.from),
-            if self.one_way { "one way to" } else { "from" },
-            names(&self.to)
-        )
+        let names = |nodes: &[NodeId]| nodes.iter().map(|node| world.name(*node)).collect::<Vec<_>>();
+        let joint = if self.one_way { "one way to" } else { "from" };
+        format!("{} {joint} {}", names(&self.from).join(", "), names(&self.to).join(", "))
     }
 }
 

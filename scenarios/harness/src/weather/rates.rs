@@ -27,19 +27,21 @@ pub(crate) struct DiskRate {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PointCrashes {
     pub(crate) point: CrashPoint,
-    /// The probability of the first crash, each time that a server reaches the point. Each crash halves it,
-    /// so that servers make progress.
+    /// The probability of a crash each time that a server reaches the point. Each crash halves it.
     pub(crate) per_million: u64,
     /// The mean duration until the server restarts.
     pub(crate) lasts: Duration,
     /// Whether the server also loses power, and so may lose unsynced data.
     pub(crate) power: bool,
-    /// If set, crashes begin at this time of the storm, and the probability is divided by the number of similar syncs
-    /// so far.
+    /// If set, crashes begin at this time of the storm, and the number of similar syncs divides their probability.
     pub(crate) prefers_rare_from: Option<Duration>,
 }
 
 impl PointCrashes {
+    pub(crate) fn kind(&self) -> Kind {
+        if self.power { Kind::PowerLosses } else { Kind::Crashes }
+    }
+
     pub(crate) fn probability(&self) -> f64 {
         self.per_million as f64 / 1e6
     }
@@ -48,16 +50,18 @@ impl PointCrashes {
 impl FaultRates {
     /// Removes the faults that a weather does not have.
     pub(crate) fn restrict(&mut self, weather: &Weather) {
-        self.link.take_if(|_| !weather.has(Kind::Links));
-        self.disks.retain(|it| weather.has(it.kind));
-        // Crashes at rare syncs are also planned for a weather that has only crashes or power losses.
-        self.crash_points.retain(|it| it.prefers_rare_from.is_some() || weather.has(Kind::CrashPoints));
-        self.crash_points
-            .retain(|it| weather.may_repeat(if it.power { Kind::PowerLosses } else { Kind::Crashes }));
+        if !weather.has(Kind::Links) {
+            self.link = None;
+        }
+        self.disks.retain(|rate| weather.has(rate.kind));
+        self.crash_points.retain(|crashes| {
+            // Crashes at rare syncs are also planned for a weather that has only crashes or power losses.
+            let may_be_planned = crashes.prefers_rare_from.is_some() || weather.has(Kind::CrashPoints);
+            may_be_planned && weather.may_repeat(crashes.kind())
+        });
     }
 }
 
-/// Returns the links of a seed with a lossy network.
 pub(crate) fn lossy_link() -> LinkConfig {
     LinkConfig { loss: Ratio::percent(20), ..LinkConfig::default() }
 }

@@ -1,5 +1,4 @@
-//! [`Strike`], one fault with its time, duration and target, from which a user builds a fixed sequence for
-//! `Stage::inject`.
+//! [`Strike`], one fault with its time, duration and target, of which a user builds a fixed sequence.
 
 use std::fmt;
 use std::time::Duration;
@@ -25,8 +24,7 @@ pub enum Target {
     /// The most recent leader other than the current one. Only servers that were leader at the
     /// start of the sequence or at an earlier fault are considered.
     FormerLeader,
-    /// The server that most recently printed a log line that [triggered a
-    /// fault](Strike::after_line).
+    /// The server that most recently printed a log line that [triggered a fault](Strike::after_line).
     Printer,
 }
 

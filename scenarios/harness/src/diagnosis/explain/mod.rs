@@ -1,8 +1,7 @@
 //! Finds the decision that made a failure likely.
 //!
-//! The run is repeated up to a moment, with other random decisions after it, many times. The share of these
-//! continuations that fail is the probability of the failure at that moment. The decision at which it rises
-//! most is the one to look at.
+//! The run is repeated many times up to a moment, with other random decisions after it. The share of these
+//! *continuations* that fail is the probability of the failure at that moment. The search finds where it rises most.
 //!
 //! A moment is given as the number of decisions that stay the same before a [`Redraw`] draws the rest again, so a
 //! binary search can find a single decision. The new decisions derive from a number, the *salt*. All moments use the
@@ -35,11 +34,9 @@ pub(crate) struct ExplainBudget {
 /// The probability of the failure at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct FailureEstimate {
-    /// Virtual time.
     pub(crate) at_ns: u64,
     /// The number of decisions before this moment, which all continuations share.
     pub(crate) kept: u64,
-    /// The number of continuations.
     pub(crate) futures: u64,
     /// The number of continuations with the same failure.
     pub(crate) failed: u64,
@@ -51,28 +48,28 @@ impl FailureEstimate {
     }
 }
 
+/// The estimates for an earlier and a later moment.
+type MomentPair = [FailureEstimate; 2];
+
 /// The decision at which the probability of the failure rises most.
 #[derive(Debug, Serialize)]
 pub(crate) struct DecisiveStep {
     pub(crate) before: FailureEstimate,
     pub(crate) after: FailureEstimate,
     pub(crate) decision: Decision,
-    /// A description of the decision.
     pub(crate) sentence: String,
 }
 
-/// The result of the search.
 #[derive(Debug, Serialize)]
 pub struct Explanation {
     /// The probability over the whole run.
     pub(crate) curve: Vec<FailureEstimate>,
     /// The two consecutive moments of the curve between which the probability rises most.
-    pub(crate) steepest: [FailureEstimate; 2],
+    pub(crate) steepest: MomentPair,
     /// `None` if the probability does not rise at a single decision: the failure was certain from the start,
     /// or became likely gradually.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) step: Option<DecisiveStep>,
-    /// The number of runs that the search took.
     pub(crate) runs: u64,
     #[serde(skip)]
     pub(crate) outcome: RunResult,
@@ -83,14 +80,16 @@ pub struct Explanation {
 
 /// Explains the failing run `request`. Calls `progress` with the number of runs so far.
 ///
+/// It records the run, estimates the probability at evenly spaced moments, and bisects the steepest rise.
+///
 /// # Errors
 /// If the run does not fail or makes no decisions, or a worker cannot be started.
 pub(crate) fn explain(
     request: RunRequest,
-    effort: &ExplainBudget,
+    budget: &ExplainBudget,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Explanation, CommandError> {
-    let mut pool = effort.workers.pool();
+    let mut pool = budget.workers.pool();
     let trace = std::env::temp_dir().join(format!("stormglass-explain-{}.jsonl", std::process::id()));
     let request = without_cut_off(&mut pool, request)?;
     let traced = RunRequest { trace: Some(trace.clone()), ..request.clone() };
@@ -109,34 +108,24 @@ pub(crate) fn explain(
     let trace = NumberedEvents::read(&lines);
     let request = RunRequest { max_events: event_limit(&outcome), ..request };
     let times = times(&decisions, &trace);
-    let holding = BTreeMap::new();
-    let mut estimator = Estimator { pool, request, failure, times, runs: 1, progress, holding };
-
-    let moments = grid(&estimator.times, outcome.at_ns, effort.moments);
-    let curve = estimator.estimate(&moments, effort.futures)?;
-    let steepest = curve.windows(2).max_by(|a, b| rise(a).total_cmp(&rise(b)));
-    let steepest = steepest.map_or([curve[0]; 2], |pair| [pair[0], pair[1]]);
-    let [mut low, mut high] = steepest;
-    // More continuations than for the curve, so that a difference between two moments is not mere chance.
-    if high.kept > low.kept + 1 {
-        let ends = estimator.estimate(&[low.kept, high.kept], 2 * effort.futures)?;
-        (low, high) = (ends[0], ends[1]);
-    }
-    while high.kept > low.kept + 1 {
-        let middle = estimator.estimate(&[low.kept + (high.kept - low.kept) / 2], low.futures)?[0];
-        // On a tie take the later half: the failure was not decided before it.
-        if rise(&[low, middle]) > rise(&[middle, high]) { high = middle } else { low = middle }
-    }
+    let moments = grid(&times, outcome.at_ns, budget.moments);
+    let mut estimator =
+        Estimator { pool, request, failure, times, runs: 1, progress, passing: BTreeMap::new() };
+    let estimates = moments.into_iter().map(|kept| estimator.estimate(kept, budget.futures));
+    let curve = estimates.collect::<Result<Vec<_>, _>>()?;
+    let neighbours = curve.windows(2).map(|pair| [pair[0], pair[1]]);
+    let steepest =
+        neighbours.max_by(|one, other| rise(*one).total_cmp(&rise(*other))).unwrap_or([curve[0]; 2]);
+    let [low, high] = estimator.bisect(steepest, budget.futures)?;
     let decision = decisions[usize::try_from(low.kept).unwrap_or(0).min(decisions.len() - 1)].clone();
     let sentence = sentence::sentence(&decision, &decisions, &trace);
     let step =
         (high.failed > low.failed).then_some(DecisiveStep { before: low, after: high, decision, sentence });
-    let holding = estimator.holding.remove(&low.kept);
+    let holding = estimator.passing.remove(&low.kept);
     Ok(Explanation { curve, steepest, step, runs: estimator.runs, outcome, holding })
 }
 
-/// Removes the run's cut-off time if it fails the same way without one, since a continuation may take longer
-/// to fail.
+/// Removes the run's cut-off time if it fails the same way without one, since a continuation may take longer to fail.
 fn without_cut_off(pool: &mut Pool, request: RunRequest) -> Result<RunRequest, CommandError> {
     if request.until_ns.is_none() {
         return Ok(request);
@@ -146,29 +135,29 @@ fn without_cut_off(pool: &mut Pool, request: RunRequest) -> Result<RunRequest, C
     Ok(if ShrinkGoal::of(&outcomes[0])?.matches(&outcomes[1]) { whole } else { request })
 }
 
-fn rise(pair: &[FailureEstimate]) -> f64 {
-    pair[1].probability() - pair[0].probability()
+fn rise([before, after]: MomentPair) -> f64 {
+    after.probability() - before.probability()
 }
 
-/// Returns the time of each decision: that of the event that caused it, but never earlier than the decision
-/// before.
+/// Returns the time of each decision: that of the event that caused it, but never earlier than the decision before.
 fn times(decisions: &[Decision], trace: &NumberedEvents) -> Vec<u64> {
     let mut last = 0;
-    let at = decisions.iter().map(|decision| {
+    let mut times = Vec::new();
+    for decision in decisions {
         last = trace.at(decision.cause).unwrap_or(0).max(last);
-        last
-    });
-    at.collect()
+        times.push(last);
+    }
+    times
 }
 
-/// Returns the moments of the curve, as numbers of decisions that are kept. They are evenly spaced in time,
-/// from none to all.
+/// Returns moments that are evenly spaced from the start of the run to its end, as numbers of kept decisions.
 fn grid(times: &[u64], end: u64, moments: u64) -> Vec<u64> {
-    let until = |at| times.partition_point(|time| *time <= at) as u64;
-    let mut kept: Vec<u64> = std::iter::once(0)
-        .chain((0..moments).map(|n| until((u128::from(end) * u128::from(n) / u128::from(moments)) as u64)))
-        .chain([times.len() as u64])
-        .collect();
+    let mut kept = vec![0];
+    for moment in 0..moments {
+        let at = (u128::from(end) * u128::from(moment) / u128::from(moments)) as u64;
+        kept.push(times.partition_point(|time| *time <= at) as u64);
+    }
+    kept.push(times.len() as u64);
     kept.dedup();
     kept
 }
@@ -180,36 +169,46 @@ struct Estimator<'a> {
     times: Vec<u64>,
     runs: u64,
     progress: &'a mut dyn FnMut(u64),
-    /// The overrides of a continuation that held, for each moment that has one.
-    holding: BTreeMap<u64, Overrides>,
+    /// The overrides of a continuation that passed, for each moment that has one.
+    passing: BTreeMap<u64, Overrides>,
 }
 
 impl Estimator<'_> {
-    /// Estimates the probability of the failure at each moment.
-    fn estimate(&mut self, moments: &[u64], futures: u64) -> Result<Vec<FailureEstimate>, CommandError> {
-        let mut estimates = Vec::new();
-        for &kept in moments {
-            // `may_branch` lets these similar runs continue from a snapshot, which saves time.
-            let requests: Vec<RunRequest> = (0..futures)
-                .map(|salt| {
-                    let mut overrides = self.request.overrides.clone();
-                    overrides.redraws.retain(|redraw| redraw.after < kept);
-                    overrides.redraws.push(Redraw { after: kept, salt });
-                    RunRequest { overrides, may_branch: true, ..self.request.clone() }
-                })
-                .collect();
-            let outcomes = self.pool.run_all(requests.clone())?;
-            let holds = outcomes.iter().position(|outcome| outcome.verdict == Verdict::Holds);
-            if let Some(index) = holds {
-                self.holding.insert(kept, requests[index].overrides.clone());
-            }
-            let failed = outcomes.iter().filter(|outcome| self.failure.matches(outcome)).count() as u64;
-            let at_ns = kept.checked_sub(1).map_or(0, |last| self.times[last as usize]);
-            estimates.push(FailureEstimate { at_ns, kept, futures, failed });
-            self.runs += futures;
-            (self.progress)(self.runs);
+    /// Narrows a rise of the probability down to two moments with a single decision between them.
+    fn bisect(&mut self, [mut low, mut high]: MomentPair, futures: u64) -> Result<MomentPair, CommandError> {
+        // More continuations than for the curve, so that a difference between two moments is not mere chance.
+        let futures = 2 * futures;
+        if high.kept > low.kept + 1 {
+            low = self.estimate(low.kept, futures)?;
+            high = self.estimate(high.kept, futures)?;
         }
-        Ok(estimates)
+        while high.kept > low.kept + 1 {
+            let middle = self.estimate(low.kept.midpoint(high.kept), futures)?;
+            // On a tie take the later half: the failure was not decided before it.
+            if rise([low, middle]) > rise([middle, high]) { high = middle } else { low = middle }
+        }
+        Ok([low, high])
+    }
+
+    /// Estimates the probability of the failure after `kept` decisions, from `futures` continuations.
+    fn estimate(&mut self, kept: u64, futures: u64) -> Result<FailureEstimate, CommandError> {
+        let continuation = |salt| {
+            let mut overrides = self.request.overrides.clone();
+            overrides.redraws.retain(|redraw| redraw.after < kept);
+            overrides.redraws.push(Redraw { after: kept, salt });
+            // `may_branch` lets these similar runs continue from a snapshot, which saves time.
+            RunRequest { overrides, may_branch: true, ..self.request.clone() }
+        };
+        let requests: Vec<_> = (0..futures).map(continuation).collect();
+        let outcomes = self.pool.run_all(requests.clone())?;
+        if let Some(index) = outcomes.iter().position(|outcome| outcome.verdict == Verdict::Holds) {
+            self.passing.insert(kept, requests[index].overrides.clone());
+        }
+        let failed = outcomes.iter().filter(|outcome| self.failure.matches(outcome)).count() as u64;
+        let at_ns = kept.checked_sub(1).map_or(0, |last| self.times[last as usize]);
+        self.runs += futures;
+        (self.progress)(self.runs);
+        Ok(FailureEstimate { at_ns, kept, futures, failed })
     }
 }
 

@@ -11,8 +11,7 @@ const HEIGHT: usize = 8;
 /// The width of a bar in columns.
 const WIDTH: usize = 2;
 
-/// Returns a plot with one bar per moment, whose height is the probability of the failure. Marks the moment
-/// with this index.
+/// Plots the probability of the failure as one bar for each moment, and marks the moment at the index `marked`.
 pub(crate) fn plot(curve: &[FailureEstimate], marked: Option<usize>) -> String {
     const PARTS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let mut text = String::new();

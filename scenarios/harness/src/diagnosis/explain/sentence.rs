@@ -1,5 +1,4 @@
-//! Describes in a sentence the random decision that made a failure likely, from the events that followed it in the
-//! trace.
+//! Describes in a sentence the random decision that made a failure likely, from the events that it caused.
 
 use std::time::Duration;
 
@@ -35,7 +34,6 @@ impl NumberedEvents {
         self.after(cause).iter().filter(move |event| event["cause"].as_u64() == Some(cause))
     }
 
-    /// Returns the events after this one.
     fn after(&self, id: u64) -> &[Value] {
         let from = usize::try_from(id).unwrap_or(usize::MAX).min(self.events.len());
         &self.events[from..]
@@ -48,6 +46,7 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &NumberedEv
     let Decision { stream, kind, value, calm, index, .. } = decision;
     let happened = if value == calm { "did not happen" } else { "happened" };
     let took_part = if value == calm { "was left out" } else { "took part" };
+    let is_select = decision.decision_kind() == Some(DecisionKind::SelectBranch);
     match RandomStream::from(stream.as_str()) {
         RandomStream::Happens(fault) => format!("a {} {happened}", weather_fault(fault, decision, trace)),
         RandomStream::Timing(fault) => {
@@ -67,20 +66,15 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &NumberedEv
         RandomStream::Switches(thread) if value == calm => format!("the thread {thread} was not preempted"),
         RandomStream::Switches(thread) => format!("the thread {thread} was preempted"),
         RandomStream::Other(StreamName::Link { from, to }) => {
-            format!(
-                "{} from {from} to {to} {}",
-                message(decision, all, trace, from, to),
-                link_fault(decision)
-            )
+            let message = message(decision, all, trace, from, to);
+            format!("{message} from {from} to {to} {}", link_fault(decision))
         }
-        RandomStream::Other(StreamName::Schedule) => choice(decision, trace),
-        RandomStream::Other(StreamName::Random(node))
-            if decision.decision_kind() == Some(DecisionKind::SelectBranch) =>
-        {
+        RandomStream::Other(StreamName::Schedule) => schedule_choice(decision, trace),
+        RandomStream::Other(StreamName::Random(node)) if is_select => {
             format!("a `select!` on {node} tried its branch {} first", value + 1)
         }
         RandomStream::Other(StreamName::Random(node)) => {
-            format!("{node} made a random choice{}", later_line(decision, trace))
+            format!("{node} made a random choice{}", what_followed(decision, trace))
         }
         RandomStream::Other(StreamName::Disk(node)) => format!("on the disk of {node} {}", on_disk(decision)),
         RandomStream::Other(StreamName::Tcp { .. }) => {
@@ -88,18 +82,18 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &NumberedEv
             format!("a read or write on `{stream}` passed {extent}")
         }
         RandomStream::Other(StreamName::Buggify { .. }) => {
-            let state =
+            let [calm_text, text] =
                 if kind == "active" { ["was not enabled", "was enabled"] } else { ["did not fire", "fired"] };
-            format!("`{stream}` {}", state[usize::from(value != calm)])
+            format!("`{stream}` {}", if value == calm { calm_text } else { text })
         }
         RandomStream::Other(StreamName::Named(_)) => {
-            format!("the story made its choice of `{stream}`{}", later_line(decision, trace))
+            format!("the story made its choice of `{stream}`{}", what_followed(decision, trace))
         }
     }
 }
 
 /// Says what the step that drew a random number did next. Only the program knows what the number itself means.
-fn later_line(decision: &Decision, trace: &NumberedEvents) -> String {
+fn what_followed(decision: &Decision, trace: &NumberedEvents) -> String {
     let text = |line: &Value, field: &str| {
         line[field].as_str().map(|text| value_text::payload(text, 80)).unwrap_or_default()
     };
@@ -113,9 +107,7 @@ fn later_line(decision: &Decision, trace: &NumberedEvents) -> String {
         format!(", and began the operation {}", text(call, "message"))
     } else if !started.is_empty() {
         format!(", and started {}", value_text::cut(&started.join(", "), 80))
-    } else if let Some(fault) =
-        ["node", "link", "clock"].into_iter().find_map(|event| of(event).into_iter().next())
-    {
+    } else if let Some(fault) = ["node", "link", "clock"].into_iter().flat_map(of).next() {
         format!(", followed by {}", event(fault))
     } else if let Some(send) = of("send").first() {
         format!(", and sent {} to {}", text(send, "kind"), text(send, "to"))
@@ -126,7 +118,6 @@ fn later_line(decision: &Decision, trace: &NumberedEvents) -> String {
     }
 }
 
-/// Describes a decision of a disk.
 fn on_disk(decision: &Decision) -> String {
     let Decision { kind, value, calm, .. } = decision;
     match kind.strip_suffix(" latency") {
@@ -155,26 +146,24 @@ fn is_disk_event(decision: &Decision) -> bool {
 
 /// Describes a fault of the weather, with its node if the trace names it.
 fn weather_fault(fault: FaultName, decision: &Decision, trace: &NumberedEvents) -> String {
+    let crashes = [Kind::Crashes.name(), CrashPoint::Synced.into(), CrashPoint::Replying.into()];
     let event = match fault {
-        _ if [Kind::Crashes.name(), CrashPoint::Synced.into(), CrashPoint::Replying.into()]
-            .contains(&fault) =>
-        {
-            "crash"
-        }
+        _ if crashes.contains(&fault) => "crash",
         _ if fault == Kind::PowerLosses.name() => "power off",
         _ if fault == Kind::Pauses.name() => "pause",
         _ => return fault.noun.to_owned(),
     };
     let is_it = |line: &&Value| line["event"] == "node" && line["what"] == event;
-    let node = trace.effects(decision.cause).find(is_it).and_then(|line| line["node"].as_str());
+    let line = trace.effects(decision.cause).find(is_it);
+    let Some(node) = line.and_then(|line| line["node"].as_str()) else { return fault.noun.to_owned() };
     // Put the node in the middle of a long name: "crash of db1 right after an fsync".
-    let (noun, place) = fault.noun.split_once(" right ").unwrap_or((fault.noun, ""));
-    let place = if place.is_empty() { String::new() } else { format!(" right {place}") };
-    node.map_or_else(|| format!("{noun}{place}"), |node| format!("{noun} of {node}{place}"))
+    match fault.noun.split_once(" right ") {
+        Some((noun, place)) => format!("{noun} of {node} right {place}"),
+        None => format!("{} of {node}", fault.noun),
+    }
 }
 
-/// Describes a choice of the schedule.
-fn choice(decision: &Decision, trace: &NumberedEvents) -> String {
+fn schedule_choice(decision: &Decision, trace: &NumberedEvents) -> String {
     let next = trace.after(decision.cause).iter().find(|event| event["event"] == "run");
     let task = next.map_or_else(
         || "a task".to_owned(),

@@ -16,9 +16,10 @@ const MIN_ITEMS_TO_CHECK: usize = 100;
 /// 2002, without the step that tests subsets, since removing large pieces first is faster here).
 pub(super) fn ddmin<T: Clone, E>(
     mut items: Vec<T>,
-    first: &mut FindFirst<'_, T, E>,
+    first_failing: &mut FindFirst<'_, T, E>,
     present: &mut StillPresent<'_, T, E>,
 ) -> Result<Vec<T>, E> {
+    // Try to remove each piece of this size, from left to right, and then halve the size.
     let mut size = items.len();
     while size > 0 {
         let mut from = 0;
@@ -26,7 +27,7 @@ pub(super) fn ddmin<T: Clone, E>(
         while from < items.len() {
             let start = |nth: usize| from + nth * size;
             let candidate = |nth: usize| without(&items, start(nth), start(nth) + size);
-            let Some(found) = first((items.len() - from).div_ceil(size), &candidate)? else { break };
+            let Some(found) = first_failing((items.len() - from).div_ceil(size), &candidate)? else { break };
             (from, items) = (start(found), candidate(found));
             removed = true;
             if items.len() > MIN_ITEMS_TO_CHECK {
@@ -72,8 +73,7 @@ mod tests {
         (left, tried)
     }
 
-    /// Without an item of the first half, the items of the second half no longer occur, so they are not
-    /// tested.
+    /// Without an item of the first half, the items of the second half no longer occur, so they are not tested.
     #[test]
     fn items_that_no_longer_occur_are_not_tested() {
         let tested = |present: &mut StillPresent<'_, u32, Infallible>| {

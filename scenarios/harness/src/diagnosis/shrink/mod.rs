@@ -1,5 +1,4 @@
-//! Reduces a failing run: finds the same failure with as few faults, operations and choices of the schedule as
-//! possible.
+//! Reduces a failing run to as few faults, operations and choices of the schedule as its failure needs.
 //!
 //! A run is a seed with overrides. A smaller run has more of its random decisions set to their fault-free (*calm*)
 //! values. An override names a decision by its random stream and its position in that stream, so it stays valid when
@@ -8,6 +7,7 @@
 
 mod candidates;
 mod ddmin;
+mod goal;
 mod part;
 mod passes;
 mod search;
@@ -20,12 +20,11 @@ mod tests;
 use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers};
 use crate::support::CommandError;
 use candidates::WorkerCandidates;
-pub(crate) use candidates::{ShrinkGoal, event_limit};
+pub(crate) use candidates::event_limit;
+pub(crate) use goal::ShrinkGoal;
 pub(crate) use part::{RunSize, without_faults};
 use passes::{CandidateCost, search};
-use search::Shrinker;
 
-/// The resources of a search.
 pub(crate) struct ShrinkBudget {
     pub(crate) workers: Workers,
     /// The maximum number of runs.
@@ -38,7 +37,6 @@ pub(crate) struct ShrinkBudget {
     pub(crate) keeps_many_delays: bool,
 }
 
-/// The limit of a [`ShrinkBudget`] that was reached.
 #[derive(Clone, Copy, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ExhaustedBudget {
@@ -56,19 +54,14 @@ pub(crate) enum Minimality {
 }
 
 pub(crate) struct ShrinkResult {
-    /// The smallest run that was found.
     pub(crate) finding: SavedRun,
-    /// The size of the original run.
     pub(crate) before: RunSize,
-    /// The size of the smallest run.
     pub(crate) after: RunSize,
-    /// The number of runs that the search took.
     pub(crate) runs: u64,
     pub(crate) minimal: Minimality,
     /// The limit that has ended the search, if one has.
     pub(crate) ended_by: Option<ExhaustedBudget>,
-    /// How often runs similar to the shrunk one reproduce its failure, measured with the budget
-    /// left over after shrinking.
+    /// How often runs similar to the shrunk one reproduce its failure, measured with the rest of the budget.
     pub(crate) baseline: Reproduction,
     pub(crate) other: Option<OtherFailure>,
 }
@@ -86,18 +79,17 @@ impl ShrinkResult {
     }
 }
 
-/// Reduces the failing run `request`. Calls `progress` with the size after each step. If the run has
-/// several failures, `ids` may name those to keep.
+/// Reduces the failing run `request`, and reports each new size. `ids` may choose which of its failures to keep.
 ///
 /// # Errors
 /// If the run does not fail, does not repeat its failure, or a worker cannot be started.
 pub(crate) fn shrink(
     request: RunRequest,
     ids: &[String],
-    effort: &ShrinkBudget,
+    limits: &ShrinkBudget,
     progress: &mut dyn FnMut(&RunSize),
 ) -> Result<ShrinkResult, CommandError> {
-    shrink_and_save(request, ids, effort, progress, &mut |_| Ok(()))
+    shrink_and_save(request, ids, limits, progress, &mut |_| Ok(()))
 }
 
 /// Receives each smaller run that has the failure, as soon as it is found.
@@ -107,41 +99,35 @@ type SaveSmaller<'a> = &'a mut dyn FnMut(SavedRun) -> Result<(), CommandError>;
 pub(crate) fn shrink_and_save(
     request: RunRequest,
     ids: &[String],
-    effort: &ShrinkBudget,
+    limits: &ShrinkBudget,
     progress: &mut dyn FnMut(&RunSize),
     save: SaveSmaller<'_>,
 ) -> Result<ShrinkResult, CommandError> {
     // Reserve a sixth of the time for measuring the reproduction rate of the result.
-    let mut candidates = WorkerCandidates::new(
-        request,
-        ids,
-        &ShrinkBudget { time: effort.time.map(|time| time / 6 * 5), ..*effort },
-        save,
-    )?;
+    let for_search = ShrinkBudget { time: limits.time.map(|time| time / 6 * 5), ..*limits };
+    let mut candidates = WorkerCandidates::new(request, ids, &for_search, save)?;
+    let cost = if limits.is_costly {
+        CandidateCost::High
+    } else if candidates.is_costly {
+        CandidateCost::HighAtFirst
+    } else {
+        CandidateCost::Low
+    };
     let is_file = candidates.profile.is_loaded_from_file();
-    // Story files and cluster tests have clients that cannot be removed, so sizes call the others "extra clients".
-    let sized = |size: &RunSize, has_fixed_clients| {
-        if has_fixed_clients { size.with_fixed_clients() } else { size.clone() }
-    };
-    let cost = match candidates.is_costly {
-        true if effort.is_costly => CandidateCost::High,
-        true => CandidateCost::HighAtFirst,
-        false => CandidateCost::Low,
-    };
-    let mut shrunk = search(&mut candidates, cost, &mut |size| progress(&sized(size, is_file)))?;
+    let mut show = |size: &RunSize| progress(&size.relabelled(is_file));
+    let mut shrunk = search(&mut candidates, cost, &mut show)?;
     // Only cluster tests count their operations by kind.
     let is_cluster =
         shrunk.finding.expected.as_ref().is_some_and(|run| !run.tested.exercised.operations.is_empty());
-    let named = |size: &RunSize| sized(size, is_file || is_cluster);
-    shrunk.before = named(&shrunk.before);
-    shrunk.after = named(&shrunk.after);
+    let has_fixed_clients = is_file || is_cluster;
+    shrunk.before = shrunk.before.relabelled(has_fixed_clients);
+    shrunk.after = shrunk.after.relabelled(has_fixed_clients);
     shrunk.ended_by = if shrunk.minimal < Minimality::Everything { candidates.reached_limit() } else { None };
     if let Some(OtherFailure { finding, size }) = &mut shrunk.other {
-        *size = named(size);
+        *size = size.relabelled(has_fixed_clients);
         finding.summary = Some(size.to_string());
     }
-    // Keep only the failures that shrinking had to preserve.
-    candidates.narrow(&mut shrunk.finding);
-    shrunk.baseline = candidates.measure(&shrunk.finding, effort.time)?;
+    candidates.keep_only_goal(&mut shrunk.finding);
+    shrunk.baseline = candidates.measure(&shrunk.finding, limits.time)?;
     Ok(shrunk)
 }

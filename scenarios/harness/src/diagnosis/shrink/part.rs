@@ -1,5 +1,4 @@
-//! Classifies the random decisions of a run by what they control, such as faults or operations, and counts them to
-//! measure the size of the run.
+//! Classifies the random decisions of a run by what they control, such as faults, and counts them as its size.
 //!
 //! A decision is *calm* if it has its fault-free value, and to calm it is to override it with that value.
 
@@ -8,7 +7,7 @@ use std::fmt;
 
 use stormglass_sim::chance::{Decision, DecisionKind, Overrides, StreamName};
 
-use crate::support::{RandomStream, plural};
+use crate::support::{RandomStream, counted, plural};
 
 /// The part of a run that a stream controls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +31,6 @@ impl RunPart {
     pub(super) const ALL: [Self; 6] =
         [Self::Weather, Self::Story, Self::Fault, Self::Schedule, Self::Workload, Self::Node];
 
-    /// Returns the part of a stream, by its name.
     pub(super) fn of(stream: &str) -> Self {
         match RandomStream::from(stream) {
             RandomStream::Clients
@@ -62,15 +60,13 @@ impl RunPart {
         matches!(self, Self::Story | Self::Weather | Self::Fault)
     }
 
-    /// Returns whether the decisions of this part can be calmed one by one. The random values of workloads and nodes
-    /// have a meaning only together.
+    /// Returns whether its decisions can be calmed one by one. Those of workloads and nodes only have a joint meaning.
     pub(super) fn has_single_decisions(self) -> bool {
         self.is_environment() || self == Self::Schedule
     }
 }
 
-/// Returns whether a decision can be calmed alone: whether or when a fault takes place, but not the kinds and
-/// rates of faults.
+/// Returns whether a decision can be calmed alone, which the choices of the kinds and rates of faults cannot.
 pub(super) fn is_independent(decision: &Decision) -> bool {
     match RandomStream::from(decision.stream.as_str()) {
         RandomStream::Kind(_) | RandomStream::Weather(_) => {
@@ -80,7 +76,6 @@ pub(super) fn is_independent(decision: &Decision) -> bool {
     }
 }
 
-/// Returns whether a decision has caused a fault.
 pub(super) fn is_fault(decision: &Decision) -> bool {
     RunSize::of(std::slice::from_ref(decision)).faults() > 0
 }
@@ -90,8 +85,7 @@ pub(super) fn is_operation(decision: &Decision) -> bool {
     matches!(RandomStream::from(decision.stream.as_str()), RandomStream::Step(_))
 }
 
-/// Returns whether a decision is about the preemption of a thread.
-pub(super) fn is_switch(decision: &Decision) -> bool {
+pub(super) fn is_preemption(decision: &Decision) -> bool {
     matches!(RandomStream::from(decision.stream.as_str()), RandomStream::Switches(_))
 }
 
@@ -128,7 +122,6 @@ pub(crate) struct RunSize {
     delayed: usize,
     /// Decisions of the schedule that changed the order of events.
     choices: usize,
-    /// Preemptions of threads.
     switches: usize,
 }
 
@@ -141,23 +134,22 @@ impl RunSize {
         size
     }
 
-    /// Relabels the counted clients as "extra clients". In story files and cluster tests, the first client of each
-    /// group cannot be removed, so the count leaves it out.
-    pub(super) fn with_fixed_clients(&self) -> Self {
-        Self { clients: 0, extra_clients: self.clients, ..self.clone() }
+    /// Calls the clients "extra clients" if the test also has fixed ones, which cannot be removed and are not counted.
+    pub(super) fn relabelled(&self, has_fixed_clients: bool) -> Self {
+        let relabelled = Self { clients: 0, extra_clients: self.clients, ..self.clone() };
+        if has_fixed_clients { relabelled } else { self.clone() }
     }
 
     fn add(&mut self, decision: &Decision) {
         match RandomStream::from(decision.stream.as_str()) {
             RandomStream::Clients => self.clients += 1,
             RandomStream::Servers => self.extra_servers += 1,
-            RandomStream::Setting(_) => {}
             RandomStream::Step(_) => self.operations += 1,
             RandomStream::StoryFault(fault) => self.add_fault(fault),
             RandomStream::Happens(fault) => self.add_fault(fault.noun),
             RandomStream::Lie { .. } => self.add_fault("lie"),
             RandomStream::Switches(_) => self.switches += 1,
-            RandomStream::Kind(_) | RandomStream::Timing(_) => {}
+            RandomStream::Setting(_) | RandomStream::Kind(_) | RandomStream::Timing(_) => {}
             // A kind of fault that this version does not have.
             RandomStream::Weather(_) if decision.decision_kind() == Some(DecisionKind::Happens) => {
                 self.add_fault("fault");
@@ -204,8 +196,8 @@ impl RunSize {
 
     /// Returns the line that shows the progress of shrinking.
     pub(crate) fn progress(&self) -> String {
-        let faults = crate::support::counted(self.faults() as u64, "fault");
-        format!("shrinking: {faults}, {} left", crate::support::counted(self.operations as u64, "operation"))
+        let faults = counted(self.faults() as u64, "fault");
+        format!("shrinking: {faults}, {} left", counted(self.operations as u64, "operation"))
     }
 
     /// Returns whether removing delays and choices of the schedule one by one would take many runs.
@@ -226,17 +218,16 @@ impl RunSize {
     pub(crate) fn change_to(&self, after: &Self) -> String {
         let mut parts = Vec::new();
         let mut add = |name: &str, before: usize, after: usize| {
-            parts.extend((before + after > 0).then(|| format!("{name} {before} → {after}")));
+            if before + after > 0 {
+                parts.push(format!("{name} {before} → {after}"));
+            }
         };
         for (fault, left) in &after.faults {
             add(&plural_phrase(fault), self.faults.get(fault).copied().unwrap_or(0), *left);
         }
         let removed = self.faults.iter().filter(|(fault, _)| !after.faults.contains_key(*fault));
-        add(
-            if after.faults.is_empty() { "faults" } else { "other faults" },
-            removed.map(|(_, count)| count).sum(),
-            0,
-        );
+        let label = if after.faults.is_empty() { "faults" } else { "other faults" };
+        add(label, removed.map(|(_, count)| count).sum(), 0);
         add("extra servers", self.extra_servers, after.extra_servers);
         add("clients", self.clients, after.clients);
         add("extra clients", self.extra_clients, after.extra_clients);
@@ -286,13 +277,12 @@ fn count(number: usize, noun: &str) -> String {
         "twelve",
     ];
     let text = WORDS.get(number).map_or_else(|| number.to_string(), |word| (*word).to_owned());
-    if is_plural(noun) {
-        return if number == 1 { noun.to_owned() } else { format!("{noun} ({text} times)") };
+    match number {
+        1 if is_plural(noun) => noun.to_owned(),
+        _ if is_plural(noun) => format!("{noun} ({text} times)"),
+        1 => format!("{text} {noun}"),
+        _ => format!("{text} {}", plural_phrase(noun)),
     }
-    if number == 1 {
-        return format!("{text} {noun}");
-    }
-    format!("{text} {}", plural_phrase(noun))
 }
 
 /// Returns whether a name is in the plural already. Stories name their faults freely.

@@ -8,16 +8,15 @@ use stormglass_sim::chance::{Decision, DecisionKind};
 
 use super::candidates::Candidates;
 use super::part::{RunPart, RunSize, is_fault, is_operation};
-use super::search::{PassResult, SHARE, Shrinker};
+use super::search::{BUDGET_DIVISOR, PassResult, Shrinker};
 use super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{Minimality, ShrinkResult};
 use crate::support::CommandError;
 
 /// The number of attempts at each removal of large faults, such as crashes. The first attempt only removes the faults.
 /// The others also change some delays, because the failure may recur only with another timing.
-const CONTINUATIONS: usize = 3;
+const LARGE_FAULT_ATTEMPTS: usize = 3;
 
-/// How expensive it is to run one candidate.
 #[derive(Clone, Copy)]
 pub(super) enum CandidateCost {
     /// A run of real servers takes seconds, so the budget allows only some dozens of candidates.
@@ -36,22 +35,20 @@ const CHEAP_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(0.5)];
 
 /// Gives fixed times to the faults that wait for a number of writes, so that removing operations does not move them.
 /// Costly runs skip this pass: it takes too long, and their failures recur more often if the faults wait for writes.
-const TIMES: &[ShrinkPass] = &[|shrinker| shrinker.detach_from_writes()];
+const FIXED_TIMES: &[ShrinkPass] = &[|shrinker| shrinker.detach_from_writes()];
 
-/// The passes that remove the most with the fewest candidates. They cut off the run after its violation, and then
-/// remove faults, operations and delays. `remove(_, 1)` makes one attempt at each removal, and `reach` records which
-/// parts of the run are now minimal.
+/// The passes that remove the most with the fewest candidates.
 const COARSE: &[ShrinkPass] = &[
     |shrinker| shrinker.forbid_growth(),
     |shrinker| shrinker.cut_after_violation(),
     // There are many faults of single messages and disk operations, so first try to remove all of them at once.
     |shrinker| shrinker.calm_together(is_small_fault),
     remove_large_faults,
-    |shrinker| shrinker.remove(is_small_fault, 1),
-    |shrinker| shrinker.reach(Minimality::Faults),
-    |shrinker| shrinker.remove(is_operation, 1),
-    |shrinker| shrinker.remove(is_of_setup, 1),
-    |shrinker| shrinker.reach(Minimality::Operations),
+    |shrinker| shrinker.remove(is_small_fault),
+    |shrinker| shrinker.note_minimal(Minimality::Faults),
+    |shrinker| shrinker.remove(is_operation),
+    |shrinker| shrinker.remove(is_of_setup),
+    |shrinker| shrinker.note_minimal(Minimality::Operations),
     |shrinker| shrinker.remove_stalls(),
     |shrinker| shrinker.calm_together(|decision| decision.decision_kind() == Some(DecisionKind::Latency)),
     |shrinker| shrinker.calm_together(|decision| RunPart::of(&decision.stream) == RunPart::Schedule),
@@ -67,14 +64,13 @@ const THOROUGH: &[ShrinkPass] = &[
         shrinker.repeat(&[
             |shrinker| shrinker.calm_all_streams(),
             |shrinker| shrinker.end_earlier(),
-            |shrinker| shrinker.calm_points(|_| true),
+            |shrinker| shrinker.calm_single_decisions(|_| true),
         ])
     },
-    |shrinker| shrinker.reach(Minimality::Everything),
+    |shrinker| shrinker.note_minimal(Minimality::Everything),
     use_reserve,
 ];
 
-/// Searches for the smallest run.
 pub(super) fn search(
     candidates: &mut dyn Candidates,
     cost: CandidateCost,
@@ -82,15 +78,15 @@ pub(super) fn search(
 ) -> Result<ShrinkResult, CommandError> {
     let passes = match cost {
         CandidateCost::High => [COSTLY_STORM, COARSE].concat(),
-        CandidateCost::HighAtFirst => [CHEAP_STORM, TIMES, COARSE, THOROUGH].concat(),
-        CandidateCost::Low => [CHEAP_STORM, TIMES, THOROUGH].concat(),
+        CandidateCost::HighAtFirst => [CHEAP_STORM, FIXED_TIMES, COARSE, THOROUGH].concat(),
+        CandidateCost::Low => [CHEAP_STORM, FIXED_TIMES, THOROUGH].concat(),
     };
-    let mut search = Shrinker::new(candidates, progress)?;
+    let mut shrinker = Shrinker::new(candidates, progress)?;
     // If the run draws its decisions again from some point, turn them into overrides, which passes can remove.
-    search.replace_redraws()?;
-    let before = RunSize::of(&search.decisions);
-    passes.iter().try_for_each(|pass| pass(&mut search))?;
-    search.finish(before)
+    shrinker.replace_redraws()?;
+    let before = RunSize::of(&shrinker.decisions);
+    passes.iter().try_for_each(|pass| pass(&mut shrinker))?;
+    shrinker.finish(before)
 }
 
 impl Shrinker<'_> {
@@ -116,42 +112,41 @@ fn is_of_setup(decision: &Decision) -> bool {
     RunPart::of(&decision.stream) == RunPart::Story && !is_fault(decision) && !is_operation(decision)
 }
 
-fn remove_large_faults(search: &mut Shrinker<'_>) -> PassResult {
+fn remove_large_faults(shrinker: &mut Shrinker<'_>) -> PassResult {
     // If the storm's steps were recorded, `shrink_storm` has already tried to remove them under other seeds.
-    let attempts = if search.outcome.scripts.is_empty() { CONTINUATIONS } else { 1 };
-    search.remove(|decision| is_fault(decision) && !is_small_fault(decision), attempts)
+    let attempts = if shrinker.outcome.scripts.is_empty() { LARGE_FAULT_ATTEMPTS } else { 1 };
+    shrinker.remove_retrying(&|decision| is_fault(decision) && !is_small_fault(decision), attempts)
 }
 
 /// Removes message delays and choices of the schedule one by one, unless there are too many. A run without faults
 /// always gets this pass, because its failure is a race that these decisions cause.
-fn remove_timing(search: &mut Shrinker<'_>) -> PassResult {
-    // `remaining` counts the decisions that could still be calmed one by one.
-    if search.remaining() > MAX_SINGLE_DECISIONS && search.decisions.iter().any(is_fault) {
+fn remove_timing(shrinker: &mut Shrinker<'_>) -> PassResult {
+    if shrinker.count_removable() > MAX_SINGLE_DECISIONS && shrinker.decisions.iter().any(is_fault) {
         return Ok(());
     }
-    search
-        .remove(|decision| matches!(RunPart::of(&decision.stream), RunPart::Fault | RunPart::Schedule), 1)?;
-    search.reach(Minimality::Everything)
+    let parts = [RunPart::Fault, RunPart::Schedule];
+    shrinker.remove(|decision| parts.contains(&RunPart::of(&decision.stream)))?;
+    shrinker.note_minimal(Minimality::Everything)
 }
 
 /// Prepares the thorough passes. Reserves some runs for `use_reserve`, in case the delays use up all others.
-fn begin_thoroughly(search: &mut Shrinker<'_>) -> PassResult {
-    if search.candidates.is_exhausted() {
+fn begin_thoroughly(shrinker: &mut Shrinker<'_>) -> PassResult {
+    if shrinker.candidates.is_exhausted() {
         return Ok(());
     }
-    search.candidates.treat_as_cheap();
-    search.candidates.reserve(search.candidates.left() / SHARE);
-    search.minimal = search.minimal.min(Minimality::Faults);
-    search.max_faults = RunSize::of(&search.decisions).faults();
+    shrinker.candidates.treat_as_cheap();
+    shrinker.candidates.reserve(shrinker.candidates.runs_left() / BUDGET_DIVISOR);
+    shrinker.minimal = shrinker.minimal.min(Minimality::Faults);
+    shrinker.max_faults = RunSize::of(&shrinker.decisions).faults();
     // Keep the planner from adding other faults in place of the periodic ones that are removed.
-    search.keep_periodic_faults()
+    shrinker.keep_periodic_faults()
 }
 
 /// Spends the reserved runs on removing faults and operations, unless these are already minimal.
-fn use_reserve(search: &mut Shrinker<'_>) -> PassResult {
-    search.candidates.reserve(0);
-    if search.minimal < Minimality::Operations {
-        search.repeat(&[|shrinker| shrinker.calm_points(RunPart::is_environment)])?;
+fn use_reserve(shrinker: &mut Shrinker<'_>) -> PassResult {
+    shrinker.candidates.reserve(0);
+    if shrinker.minimal < Minimality::Operations {
+        shrinker.repeat(&[|shrinker| shrinker.calm_single_decisions(RunPart::is_environment)])?;
     }
-    search.reach(Minimality::Operations)
+    shrinker.note_minimal(Minimality::Operations)
 }

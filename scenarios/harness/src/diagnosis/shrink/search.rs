@@ -1,5 +1,6 @@
-//! Holds the smallest failing run so far, and shrinks it by resetting random decisions to their fault-free (calm)
-//! values.
+//! The [`Shrinker`], which holds the smallest failing run so far, and its passes that *calm* random decisions: they
+//! override them with their fault-free values. To calm a whole stream also covers the decisions that a changed run
+//! adds to it. To *pin* a decision is to override it with the value that it has now.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -14,16 +15,17 @@ use crate::outcome::{RunResult, Violation};
 use crate::support::{CommandError, EPISODES, FaultName, RandomStream, STYLE};
 
 pub(super) type PassResult = Result<(), CommandError>;
+type DecisionFilter<'a> = &'a dyn Fn(&Decision) -> bool;
 
 /// The number of intervals into which the search for an earlier end divides a run.
 const PARTS: u64 = 16;
 
 /// The divisor of the remaining budget that gives both the runs that are reserved for removing faults and operations,
 /// and the number of attempts at finding a shorter run.
-pub(super) const SHARE: u64 = 8;
+pub(super) const BUDGET_DIVISOR: u64 = 8;
 
-/// The number of delays and choices of the schedule that `remove` calms to give a further attempt another timing.
-const CHANGED: usize = 20;
+/// The number of delays and choices of the schedule that a retry calms, to get another timing.
+const DELAYS_PER_RETRY: usize = 20;
 
 /// The virtual time that a costly run keeps after its violation, in nanoseconds. In a candidate the violation may come
 /// a little later, and servers often log its cause only afterwards.
@@ -32,17 +34,16 @@ const AFTERMATH: u64 = 2_000_000_000;
 pub(super) struct Shrinker<'a> {
     pub(super) candidates: &'a mut dyn Candidates,
     progress: &'a mut dyn FnMut(&RunSize),
+    /// The current run. A pass that changes it calls `refresh`, which updates `decisions` and `outcome`.
     pub(super) overrides: Overrides,
     pub(super) decisions: Vec<Decision>,
     pub(super) outcome: RunResult,
-    /// Whether `replace_redraws` has given every decision an override. If so, even the decisions of workloads and nodes
-    /// are calmed one by one, so that no unnecessary override is left.
+    /// Whether every decision is pinned. Even those of workloads and nodes are then calmed one by one.
     pub(super) all_overridden: bool,
     pub(super) minimal: Minimality,
     /// The most faults that an otherwise minimal run may have.
     pub(super) max_faults: usize,
-    /// The number of operations in the original run. It limits the result, since a cluster with fewer faults completes
-    /// more operations.
+    /// The operations of the original run. They limit the result, since a cluster with fewer faults completes more.
     pub(super) max_operations: usize,
     pub(super) other: Option<OtherFailure>,
     /// The latest run with the fewest faults. Removing one fault may delay the failure, so a later run can have more.
@@ -54,9 +55,9 @@ impl<'a> Shrinker<'a> {
         candidates: &'a mut dyn Candidates,
         progress: &'a mut dyn FnMut(&RunSize),
     ) -> Result<Shrinker<'a>, CommandError> {
-        let overrides = candidates.subject().overrides.clone();
+        let overrides = candidates.base_request().overrides.clone();
         let (outcome, decisions) = candidates.record(&overrides)?;
-        let mut search = Shrinker {
+        let mut shrinker = Shrinker {
             max_faults: RunSize::of(&decisions).faults(),
             max_operations: RunSize::of(&decisions).operations,
             other: None,
@@ -69,8 +70,8 @@ impl<'a> Shrinker<'a> {
             minimal: Minimality::Nothing,
             mildest: None,
         };
-        search.remember();
-        Ok(search)
+        shrinker.remember();
+        Ok(shrinker)
     }
 
     /// Drops the overrides of decisions that no longer occur, and returns the better of the last run and `mildest`.
@@ -94,7 +95,7 @@ impl<'a> Shrinker<'a> {
     }
 
     fn result(&mut self) -> ShrinkResult {
-        let until_ns = self.candidates.subject().until_ns;
+        let until_ns = self.candidates.base_request().until_ns;
         ShrinkResult {
             finding: SavedRun { until_ns, ..SavedRun::new(self.outcome.clone(), self.overrides.clone()) },
             before: RunSize::default(),
@@ -111,9 +112,9 @@ impl<'a> Shrinker<'a> {
     fn remember(&mut self) {
         let current = self.result();
         (self.progress)(&current.after);
-        if self.mildest.as_ref().is_none_or(|mildest| current.after.faults() <= mildest.after.faults())
-            && current.after.operations <= self.max_operations
-        {
+        let is_mildest =
+            self.mildest.as_ref().is_none_or(|best| current.after.faults() <= best.after.faults());
+        if is_mildest && current.after.operations <= self.max_operations {
             self.mildest = Some(current);
         }
     }
@@ -126,7 +127,7 @@ impl<'a> Shrinker<'a> {
     }
 
     /// Records that the run is minimal to this degree, unless the budget ran out during the passes so far.
-    pub(super) fn reach(&mut self, minimal: Minimality) -> PassResult {
+    pub(super) fn note_minimal(&mut self, minimal: Minimality) -> PassResult {
         if !self.candidates.is_exhausted() {
             self.minimal = self.minimal.max(minimal);
             self.remember();
@@ -134,33 +135,34 @@ impl<'a> Shrinker<'a> {
         Ok(())
     }
 
-    /// Returns the decisions of the current run that are wanted and not calm.
-    pub(super) fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
+    /// Returns the wanted decisions of the current run that are *active*, which means not calm.
+    pub(super) fn active_decisions(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
         let taken = self.decisions.iter().filter(|decision| decision.value != decision.calm);
         taken.filter(|decision| is_wanted(decision)).cloned().collect()
     }
 
-    /// Replaces the redraws of a run by an override for every decision. A
-    /// [`Redraw`](stormglass_sim::chance::Redraw) takes place after a number of decisions and drops the
-    /// overrides after it, so a run with one cannot be reduced decision by decision.
+    /// Replaces the redraws of a run by pinning every decision. A *redraw* draws all decisions after some point again,
+    /// and drops their overrides, so a run with one cannot be reduced decision by decision.
     ///
     /// Returns whether the run has no redraws afterwards.
     pub(super) fn replace_redraws(&mut self) -> Result<bool, CommandError> {
         if self.overrides.redraws.is_empty() {
             return Ok(true);
         }
-        let overrides = keep_only(&Overrides::default(), &self.decisions, &self.select(|_| true));
+        let overrides = keep_only(&Overrides::default(), &self.decisions, &self.active_decisions(|_| true));
         self.all_overridden |= self.adopt(overrides)?;
         Ok(self.overrides.redraws.is_empty())
     }
 
     /// Continues with these overrides if they have the failure, and returns whether they do.
     pub(super) fn adopt(&mut self, overrides: Overrides) -> Result<bool, CommandError> {
-        if overrides == self.overrides || self.candidates.first(1, &|_| overrides.clone())?.is_none() {
-            return Ok(false);
+        let candidate = |_| overrides.clone();
+        let fails = overrides != self.overrides && self.candidates.first_failing(1, &candidate)?.is_some();
+        if fails {
+            self.overrides = overrides;
+            self.refresh()?;
         }
-        self.overrides = overrides;
-        self.refresh().map(|()| true)
+        Ok(fails)
     }
 
     /// Keeps later candidates from getting further operations or new kinds of faults. The run stays the same.
@@ -173,7 +175,7 @@ impl<'a> Shrinker<'a> {
                 self.overrides.calm(stream);
             }
         }
-        let operations = self.select(is_operation);
+        let operations = self.active_decisions(is_operation);
         self.overrides = keep_only(&self.overrides, &operations, &operations);
         Ok(())
     }
@@ -181,15 +183,14 @@ impl<'a> Shrinker<'a> {
     /// Cuts a long run off soon after its history has become wrong. Other violations end the run by themselves.
     pub(super) fn cut_after_violation(&mut self) -> PassResult {
         let end = self.outcome.at_ns;
+        // Bisect the period in which the violation lies.
         let mut unknown = 0..end;
         while self.outcome.violation().is_some_and(Violation::is_of_history)
             && unknown.end - unknown.start > (4 * AFTERMATH).max(end / PARTS)
         {
             let middle = unknown.start.midpoint(unknown.end);
-            match self.candidates.end_at(&self.overrides, middle)? {
-                true => unknown.end = middle,
-                false => unknown.start = middle,
-            }
+            let fails = self.candidates.end_at(&self.overrides, middle)?;
+            unknown = if fails { unknown.start..middle } else { middle..unknown.end };
         }
         if unknown.end == end {
             return Ok(());
@@ -201,19 +202,19 @@ impl<'a> Shrinker<'a> {
     /// Cuts the run off as early as possible, which helps if the violation is found in the history after the run. A
     /// contradiction in the history remains one if the run continues, so a binary search is correct.
     pub(super) fn end_earlier(&mut self) -> PassResult {
-        let (mut passes, mut fails, mut step) = (0, PARTS, PARTS - 1);
+        // The ends are counted in `PARTS` of the run. The first attempt cuts off only the last part.
+        let (mut too_early, mut late_enough) = (0, PARTS);
+        let mut end = PARTS - 1;
         // The time of a run that ended its process is unknown.
-        while fails - passes > 1 && self.outcome.at_ns > 0 {
-            match self.candidates.end_at(&self.overrides, self.outcome.at_ns / PARTS * step)? {
-                true => fails = step,
-                false => passes = step,
-            }
-            step = u64::midpoint(passes, fails);
+        while late_enough - too_early > 1 && self.outcome.at_ns > 0 {
+            let fails = self.candidates.end_at(&self.overrides, self.outcome.at_ns / PARTS * end)?;
+            (too_early, late_enough) = if fails { (too_early, end) } else { (end, late_enough) };
+            end = u64::midpoint(too_early, late_enough);
         }
-        if fails < PARTS { self.refresh() } else { Ok(()) }
+        if late_enough < PARTS { self.refresh() } else { Ok(()) }
     }
 
-    /// Pins a storm to periodic faults if it has no episodes (groups of related faults). Otherwise the planner would
+    /// Restricts a storm to periodic faults if it has no episodes (groups of related faults). Otherwise the planner would
     /// add episodes once the periodic faults are removed.
     pub(super) fn keep_periodic_faults(&mut self) -> PassResult {
         if self.decisions.iter().any(|decision| decision.stream == EPISODES.to_string()) {
@@ -224,7 +225,7 @@ impl<'a> Shrinker<'a> {
 
     /// Tries once to calm all streams that have such a decision.
     pub(super) fn calm_together(&mut self, is_wanted: impl Fn(&Decision) -> bool) -> PassResult {
-        self.adopt(keep_only(&self.overrides, &self.select(is_wanted), &[])).map(drop)
+        self.adopt(calm_streams_of(&self.overrides, &self.active_decisions(is_wanted))).map(drop)
     }
 
     pub(super) fn calm_all_streams(&mut self) -> PassResult {
@@ -233,7 +234,7 @@ impl<'a> Shrinker<'a> {
 
     /// Calms whole streams of a part, as many as possible.
     fn calm_streams(&mut self, part: RunPart) -> PassResult {
-        let (base, has_scripts) = (&self.overrides, !self.candidates.subject().rules.scripts.is_empty());
+        let (base, has_scripts) = (&self.overrides, !self.candidates.base_request().rules.scripts.is_empty());
         let has_effect = |stream: &str| match stream.into() {
             // A storm that replays recorded steps takes its kinds and rates of faults from that record.
             RandomStream::Kind(_) | RandomStream::Weather(_) if has_scripts => false,
@@ -247,64 +248,74 @@ impl<'a> Shrinker<'a> {
         }
         let keeping =
             |kept: Vec<&str>| calming(base, streams.iter().copied().filter(|stream| !kept.contains(stream)));
-        let mut first =
-            |count, kept: &dyn Fn(usize) -> _| self.candidates.first(count, &|nth| keeping(kept(nth)));
-        self.overrides = keeping(ddmin::ddmin(streams.clone(), &mut first, &mut ddmin::all_present)?);
+        let mut first_failing = |count, kept: &dyn Fn(usize) -> _| {
+            self.candidates.first_failing(count, &|nth| keeping(kept(nth)))
+        };
+        self.overrides = keeping(ddmin::ddmin(streams.clone(), &mut first_failing, &mut ddmin::all_present)?);
         self.refresh()
     }
 
     /// Calms single decisions of some parts, as many as possible.
-    pub(super) fn calm_points(&mut self, is_wanted: fn(RunPart) -> bool) -> PassResult {
-        let all = self.all_overridden;
-        for part in
-            RunPart::ALL.into_iter().filter(|part| is_wanted(*part) && (all || part.has_single_decisions()))
-        {
+    pub(super) fn calm_single_decisions(&mut self, is_wanted: fn(RunPart) -> bool) -> PassResult {
+        let all_overridden = self.all_overridden;
+        for part in RunPart::ALL {
+            if !is_wanted(part) || !(all_overridden || part.has_single_decisions()) {
+                continue;
+            }
             let belongs = |decision: &Decision| {
-                RunPart::of(&decision.stream) == part && (all || is_independent(decision))
+                RunPart::of(&decision.stream) == part && (all_overridden || is_independent(decision))
             };
-            let keeps_delays =
-                self.candidates.keeps_many_delays() && RunSize::of(&self.select(belongs)).has_many_delays();
-            self.remove(|decision| belongs(decision) && !(keeps_delays && is_delay(decision)), 1)?;
+            let keeps_delays = self.candidates.keeps_many_delays()
+                && RunSize::of(&self.active_decisions(belongs)).has_many_delays();
+            self.remove(|decision| belongs(decision) && !(keeps_delays && is_delay(decision)))?;
         }
         Ok(())
     }
 
-    /// Calms as many of the wanted decisions as possible, and tries each removal up to `attempts` times. Once a fault
-    /// is removed, a real program takes another path, on which the failure recurs only by chance. Every attempt after
-    /// the first therefore also changes some delays.
-    pub(super) fn remove(&mut self, is_wanted: impl Fn(&Decision) -> bool, attempts: usize) -> PassResult {
-        let all = self.select(&is_wanted);
+    /// Calms as many of the wanted decisions as possible.
+    pub(super) fn remove(&mut self, is_wanted: impl Fn(&Decision) -> bool) -> PassResult {
+        self.remove_retrying(&is_wanted, 1)
+    }
+
+    /// Lets `ddmin` propose which of the wanted decisions to keep, and tries each proposal up to `attempts` times. Once
+    /// a fault is removed, a real program takes another path, on which the failure recurs only by chance. Every attempt
+    /// after the first therefore also changes some delays.
+    pub(super) fn remove_retrying(&mut self, is_wanted: DecisionFilter<'_>, attempts: usize) -> PassResult {
+        let all = self.active_decisions(is_wanted);
         if all.is_empty() || self.candidates.is_exhausted() {
             return Ok(());
         }
         let streams: BTreeSet<&str> = all.iter().map(|decision| &*decision.stream).collect();
         // `keep_only` calms whole streams, so the other decisions of these streams must be kept explicitly.
-        let neighbours = self.select(|decision| !is_wanted(decision) && streams.contains(&*decision.stream));
+        let neighbours =
+            self.active_decisions(|decision| !is_wanted(decision) && streams.contains(&*decision.stream));
         // The delays from the first wanted decision on. `cause` is the number of an event, and grows with time.
-        let timing = self.select(|decision| decision.cause >= all[0].cause && is_delay(decision));
+        let delays = self.active_decisions(|decision| decision.cause >= all[0].cause && is_delay(decision));
         let keeping =
             |base: &Overrides, kept: &[Decision]| keep_only(base, &all, &[kept, &neighbours].concat());
         // Even if every decision is necessary, the overrides then list what the run consists of.
         let best = RefCell::new(keeping(&self.overrides, &all));
         let (candidates, mut round) = (RefCell::new(&mut *self.candidates), 0);
-        let mut first = |count: usize, kept: &dyn Fn(usize) -> Vec<Decision>| {
+        let mut first_failing = |count: usize, kept: &dyn Fn(usize) -> Vec<Decision>| {
             round += 1;
             // Removing all at once gets one attempt, since a failure that needs no fault usually recurs.
-            let attempts = if timing.is_empty() || kept(0).is_empty() { 1 } else { attempts };
+            let attempts = if delays.is_empty() || kept(0).is_empty() { 1 } else { attempts };
             // The first `count` candidates are the first attempts at each removal, the next are the second, and so on.
             let candidate = |nth: usize| {
-                let mut overrides = keeping(&best.borrow(), &kept(nth % count));
-                if let attempt @ 1.. = nth / count {
-                    for changed in
-                        timing.iter().cycle().skip((round * attempts + attempt) * CHANGED).take(CHANGED)
-                    {
-                        overrides.set(changed.stream.clone(), changed.index, changed.calm);
+                let (attempt, proposal) = (nth / count, nth % count);
+                let mut overrides = keeping(&best.borrow(), &kept(proposal));
+                if attempt > 0 {
+                    let already_used = (round * attempts + attempt) * DELAYS_PER_RETRY;
+                    for delay in delays.iter().cycle().skip(already_used).take(DELAYS_PER_RETRY) {
+                        overrides.set(delay.stream.clone(), delay.index, delay.calm);
                     }
                 }
                 overrides
             };
-            let found = candidates.borrow_mut().first(count * attempts, &candidate)?;
-            found.map(|nth| best.replace(candidate(nth)));
+            let found = candidates.borrow_mut().first_failing(count * attempts, &candidate)?;
+            if let Some(nth) = found {
+                best.replace(candidate(nth));
+            }
             Ok::<_, CommandError>(found.map(|nth| nth % count))
         };
         let mut present = |kept: &[Decision]| {
@@ -312,7 +323,7 @@ impl<'a> Shrinker<'a> {
             let made = keys(&decisions);
             Ok(kept.iter().map(|one| made.contains(&(one.stream.as_str(), one.index))).collect())
         };
-        let kept = ddmin::ddmin(all.clone(), &mut first, &mut present)?;
+        let kept = ddmin::ddmin(all.clone(), &mut first_failing, &mut present)?;
         self.overrides = keeping(&best.borrow(), &kept);
         if kept.len() < all.len() { self.refresh() } else { Ok(()) }
     }
@@ -321,17 +332,26 @@ impl<'a> Shrinker<'a> {
 /// Returns overrides under which these streams are calm.
 fn calming<'a>(base: &Overrides, streams: impl Iterator<Item = &'a str>) -> Overrides {
     let mut overrides = base.clone();
-    for stream in streams.into_iter().collect::<BTreeSet<_>>() {
+    for stream in streams.collect::<BTreeSet<_>>() {
         overrides.points.remove(stream);
         overrides.calm(stream);
     }
     overrides
 }
 
+/// Returns overrides under which the whole streams of these decisions are calm.
+pub(super) fn calm_streams_of(base: &Overrides, decisions: &[Decision]) -> Overrides {
+    calming(base, decisions.iter().map(|decision| &*decision.stream))
+}
+
 /// Returns overrides under which the streams of `all` are calm, except for the decisions that are `kept`.
 pub(super) fn keep_only(base: &Overrides, all: &[Decision], kept: &[Decision]) -> Overrides {
-    let mut overrides = calming(base, all.iter().map(|decision| &*decision.stream));
-    for decision in kept {
+    pin(calm_streams_of(base, all), kept)
+}
+
+/// Adds overrides that give these decisions their present values.
+pub(super) fn pin(mut overrides: Overrides, decisions: &[Decision]) -> Overrides {
+    for decision in decisions {
         overrides.set(decision.stream.clone(), decision.index, decision.value);
     }
     overrides

@@ -7,16 +7,15 @@
 
 use stormglass_sim::chance::{Decision, Overrides, Redraw};
 
-use super::part::{RunPart, RunSize, is_independent, is_switch};
-use super::search::{PassResult, SHARE, Shrinker, keep_only};
+use super::part::{RunPart, RunSize, is_independent, is_preemption};
+use super::search::{BUDGET_DIVISOR, PassResult, Shrinker, calm_streams_of};
 use crate::outcome::Verdict;
 use crate::support::CommandError;
 
 /// The most decisions that are worth calming one by one.
 pub(super) const MAX_SINGLE_DECISIONS: usize = 200;
 
-/// The fewest attempts at finding the next shorter run. With a large budget there are more: a shorter run is
-/// rarer, and each attempt takes less time.
+/// The fewest attempts at the next shorter run. A large budget allows more, since short runs are rare but cheap.
 const MIN_ATTEMPTS: u64 = 200;
 
 /// The point of a run after which all decisions are drawn again.
@@ -44,7 +43,7 @@ impl Shrinker<'_> {
         }
         self.calm_all_streams()?;
         if self.overrides.redraws.is_empty() {
-            self.find_without_switches()?;
+            self.find_without_preemptions()?;
             self.find_shorter(&original)?;
         }
         Ok(())
@@ -54,16 +53,16 @@ impl Shrinker<'_> {
     /// `original`, the run before its streams were calmed, in which the failure may be more likely.
     pub(super) fn find_shorter(&mut self, original: &RedrawPoint) -> PassResult {
         self.redraw_from(&self.redraw_point())?;
-        let (remaining, before, all_overridden) =
-            (self.remaining(), self.overrides.clone(), self.all_overridden);
+        let remaining = self.count_removable();
+        let before = (self.overrides.clone(), self.all_overridden);
         if remaining <= MAX_SINGLE_DECISIONS || !self.redraw_from(original)? {
             return Ok(());
         }
         self.calm_all_streams()?;
         self.redraw_from(&self.redraw_point())?;
         // The new run has fewer events, but may have more decisions left to calm. If so, return to the old one.
-        if self.remaining() >= remaining {
-            (self.overrides, self.all_overridden) = (before, all_overridden);
+        if self.count_removable() >= remaining {
+            (self.overrides, self.all_overridden) = before;
             self.refresh()?;
         }
         Ok(())
@@ -71,20 +70,17 @@ impl Shrinker<'_> {
 
     /// Looks for a run with the same failure and without preemptions, if the current run has preemptions and faults.
     /// Removing a single preemption moves the later faults to other operations, so each one falsely seems necessary.
-    pub(super) fn find_without_switches(&mut self) -> Result<(), CommandError> {
-        let mut point = self.redraw_point();
-        let switches: Vec<_> =
-            self.decisions.iter().filter(|decision| is_switch(decision)).cloned().collect();
-        if RunSize::of(&self.decisions).faults() == 0
-            || switches.iter().all(|decision| decision.value == decision.calm)
-        {
+    fn find_without_preemptions(&mut self) -> PassResult {
+        if RunSize::of(&self.decisions).faults() == 0 || self.active_decisions(is_preemption).is_empty() {
             return Ok(());
         }
-        // Calm all streams of preemptions.
-        point.base = keep_only(&point.base, &switches, &[]);
-        let attempts = (self.candidates.left() / 4).min(MIN_ATTEMPTS);
+        let preemptions: Vec<_> =
+            self.decisions.iter().filter(|decision| is_preemption(decision)).cloned().collect();
+        let mut point = self.redraw_point();
+        point.base = calm_streams_of(&point.base, &preemptions);
+        let attempts = (self.candidates.runs_left() / 4).min(MIN_ATTEMPTS);
         let redrawn = |salt: usize| point.redraw(salt as u64);
-        let Some(found) = self.candidates.first(attempts as usize, &redrawn)? else { return Ok(()) };
+        let Some(found) = self.candidates.first_failing(attempts as usize, &redrawn)? else { return Ok(()) };
         let before = std::mem::replace(&mut self.overrides, redrawn(found));
         self.refresh()?;
         // The new run is of use only if it still fails with an override for each decision instead of the redraw.
@@ -95,8 +91,7 @@ impl Shrinker<'_> {
         self.refresh()
     }
 
-    /// Returns the point of the current run after the weather was drawn. Streams that are completely calm
-    /// stay calm after it.
+    /// Returns the point of the current run after the weather was drawn. Calm streams stay calm after it.
     pub(super) fn redraw_point(&self) -> RedrawPoint {
         RedrawPoint { after: fault_plan_end(&self.decisions), base: self.overrides.clone() }
     }
@@ -104,15 +99,14 @@ impl Shrinker<'_> {
     /// Switches to ever shorter redraws from `point` while too many decisions remain. Returns whether it found any.
     fn redraw_from(&mut self, point: &RedrawPoint) -> Result<bool, CommandError> {
         let (mut is_shorter, mut salt) = (false, 0);
-        // A liveness violation takes a certain time in any case, and a run that ended its process has no count of
-        // events.
+        // A liveness violation always takes its time, and a run that ended its process has no count of events.
         let can_be_shorter = self.outcome.verdict == Verdict::Safety && self.outcome.digest.is_some();
-        while can_be_shorter && self.remaining() > MAX_SINGLE_DECISIONS {
+        while can_be_shorter && self.count_removable() > MAX_SINGLE_DECISIONS {
             let events = self.outcome.events;
-            let attempts = (self.candidates.left() / SHARE).max(MIN_ATTEMPTS);
+            let attempts = (self.candidates.runs_left() / BUDGET_DIVISOR).max(MIN_ATTEMPTS);
             self.candidates.limit_events(Some(events - 1));
             let redrawn = |nth: usize| point.redraw(salt + nth as u64);
-            let Some(found) = self.candidates.first(attempts as usize, &redrawn)? else { break };
+            let Some(found) = self.candidates.first_failing(attempts as usize, &redrawn)? else { break };
             let before = std::mem::replace(&mut self.overrides, redrawn(found));
             self.refresh()?;
             if !self.replace_redraws()? {
@@ -128,16 +122,15 @@ impl Shrinker<'_> {
     }
 
     /// Returns the number of single decisions that can still be calmed.
-    pub(super) fn remaining(&self) -> usize {
-        self.select(|decision| {
+    pub(super) fn count_removable(&self) -> usize {
+        let is_single = |decision: &Decision| {
             RunPart::of(&decision.stream).has_single_decisions() && is_independent(decision)
-        })
-        .len()
+        };
+        self.active_decisions(is_single).len()
     }
 }
 
-/// Returns the number of decisions until the weather has its fault plan. They are kept, since the failing run
-/// has the faults that the failure needs.
+/// Returns the number of decisions until the fault plan is drawn. They are kept, since the failure needs its faults.
 fn fault_plan_end(decisions: &[Decision]) -> u64 {
     let is_weather = |decision: &&Decision| RunPart::of(&decision.stream) == RunPart::Weather;
     let Some(first) = decisions.iter().find(is_weather) else { return 0 };

@@ -1,23 +1,21 @@
 //! The pass of the shrinker that removes the thread stalls of executables which a failure does not need.
 //!
 //! Each code location draws its stalls from its own random stream. Once a stall is removed, the run reaches other
-//! locations, which would draw new stalls. So this pass turns all of these streams off, and adds an override for each
-//! stall that it keeps.
+//! locations, which would draw new stalls. So this pass turns all these streams off, and pins the stalls that it keeps.
 
 use stormglass_checker::Sort;
 use stormglass_sim::chance::{Decision, Overrides};
 
-use super::part::{RunPart, is_switch};
-use super::search::keep_only;
-use super::{Shrinker, ddmin};
-use crate::support::CommandError;
+use super::ddmin;
+use super::part::{RunPart, is_preemption};
+use super::search::{PassResult, Shrinker, calm_streams_of, pin};
 
 impl Shrinker<'_> {
-    pub(super) fn remove_stalls(&mut self) -> Result<(), CommandError> {
+    pub(super) fn remove_stalls(&mut self) -> PassResult {
         // Only executables draw a speed. A linked process has one stream for all its preemptions.
         let has_executables = self.decisions.iter().any(|decision| decision.stream.starts_with("speed/"));
         // A stall is a decision of a stream `switches/…`.
-        let mut stalls = self.select(is_switch);
+        let mut stalls = self.active_decisions(is_preemption);
         if !has_executables || stalls.is_empty() || !self.overrides.redraws.is_empty() {
             return Ok(());
         }
@@ -25,20 +23,20 @@ impl Shrinker<'_> {
         base.points.retain(|stream, _| !stream.starts_with("switches/"));
         base.calm(Overrides::SWITCHES);
         // Prefer a schedule without random choices, since these would shift with each stall that is removed.
-        let of_schedule = self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule);
-        // `keep_only` turns off the streams of its second argument, and adds overrides for its third.
-        let steady = keep_only(&base, &of_schedule, &[]);
-        let bases = [steady, base];
-        let Some(found) = self.candidates.first(2, &|nth| keep_only(&bases[nth], &[], &stalls))? else {
+        let of_schedule =
+            self.active_decisions(|decision| RunPart::of(&decision.stream) == RunPart::Schedule);
+        let bases = [calm_streams_of(&base, &of_schedule), base];
+        let with_all_stalls = |nth: usize| pin(bases[nth].clone(), &stalls);
+        let Some(found) = self.candidates.first_failing(bases.len(), &with_all_stalls)? else {
             return Ok(());
         };
+        let with_stalls = |kept: Vec<Decision>| pin(bases[found].clone(), &kept);
         // The shortest are removed first.
         stalls.order_by_key(|stall| stall.value);
-        let mut first = |count, kept: &dyn Fn(usize) -> Vec<Decision>| {
-            self.candidates.first(count, &|nth| keep_only(&bases[found], &[], &kept(nth)))
+        let mut first_failing = |count, kept: &dyn Fn(usize) -> Vec<Decision>| {
+            self.candidates.first_failing(count, &|nth| with_stalls(kept(nth)))
         };
-        let kept = ddmin::ddmin(stalls, &mut first, &mut ddmin::all_present)?;
-        self.overrides = keep_only(&bases[found], &[], &kept);
+        self.overrides = with_stalls(ddmin::ddmin(stalls, &mut first_failing, &mut ddmin::all_present)?);
         self.refresh()
     }
 }

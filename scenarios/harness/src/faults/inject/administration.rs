@@ -1,4 +1,5 @@
-//! Decides when actions and changes of members may begin, and hands them to the administrator.
+//! Decides when administrative actions (*commands*) and changes of members may begin, and hands them to the
+//! administrator. They arrive as faults. A *drawn* one, which a planner has chosen, must also wait for its turn.
 
 use std::time::Duration;
 
@@ -21,54 +22,54 @@ const MAX_LINGERING: Duration = Duration::from_millis(1600);
 impl Injector {
     /// Waits until another action may begin. Returns false if the storm ends first.
     pub(super) async fn await_turn(&self) -> bool {
-        while !self.shared.borrow().actions.has_room() && !self.left().is_zero() {
+        while !self.shared.borrow().actions.has_room() && !self.time_left().is_zero() {
             sleep(POLL).await;
         }
-        !self.left().is_zero()
+        !self.time_left().is_zero()
     }
 
     /// Starts on `node` the action that the fault names, or else a random one that can run there.
     pub(super) async fn command(&self, due: &DueFault, node: NodeId) {
         let mut actions = self.shared.borrow().actions.all.clone();
         assert!(!actions.is_empty(), "a story with commands calls `Cluster::action` or `Stage::add_command`");
-        let is_known = due.fault.command.iter().all(|name| actions.contains_key(name));
-        assert!(is_known || due.is_drawn(), "a story with commands calls `Stage::add_command` for each");
-        actions
-            .retain(|name, action| action.applies_to(node) && due.fault.command.iter().all(|it| it == name));
-        let Some(name) = due.pick(&Vec::from_iter(actions.into_keys())) else {
-            return self.miss(due, "target of the command");
-        };
-        // The node must be up. A random action also waits for its turn, after which the node must be a member.
-        if due.is_drawn() && !(self.await_turn().await && self.topology.member_list.is_member(node))
-            || !self.world.is_up(node)
-        {
-            return self.miss(due, "running target of the command");
+        if let Some(wanted) = &due.fault.command {
+            let is_known = actions.contains_key(wanted);
+            assert!(is_known || due.is_drawn(), "a story with commands calls `Stage::add_command` for each");
+            actions.retain(|name, _| name == wanted);
         }
-        let entry = self.report_action(due, node, &name, &format!("{name} on {}", self.world.name(node)));
-        self.mark(due, node, &format!("it runs the command {name}"));
+        actions.retain(|_, action| action.applies_to(node));
+        let Some(name) = due.pick(&actions.into_keys().collect::<Vec<_>>()) else {
+            return self.note_no_target(due, "target of the command");
+        };
+        let may_begin =
+            !due.is_drawn() || self.await_turn().await && self.topology.member_list.is_member(node);
+        if !may_begin || !self.world.is_up(node) {
+            return self.note_no_target(due, "running target of the command");
+        }
+        let entry = self.log_action(due, node, &name, &format!("{name} on {}", self.world.name(node)));
+        self.trace_fault(due, node, &format!("it runs the command {name}"));
         self.administrator().act(&name, node, due.fault.awaits_ready, entry);
     }
 
-    /// Lets the targets leave or join, one after the other. If the fault does not say which, a target leaves if it is a
-    /// member, and joins otherwise.
+    /// Lets the targets leave or join, one after the other. By usual a member leaves, and any other server joins.
     pub(super) async fn change_members(&self, due: &DueFault) {
         let member_list = &self.topology.member_list;
         for &target in &due.nodes.targets {
             let deadline = self.world.now() + CHANGE_TIMEOUT;
             while member_list.is_changing() || due.is_drawn() && !self.shared.borrow().actions.has_room() {
-                if self.left().is_zero() || self.world.now() >= deadline {
-                    return self.miss(due, "member that can change");
+                if self.time_left().is_zero() || self.world.now() >= deadline {
+                    return self.note_no_target(due, "member that can change");
                 }
                 sleep(POLL).await;
             }
-            let plain = if member_list.is_member(target) { MemberChange::Leave } else { MemberChange::Join };
-            match due.fault.command.as_deref().and_then(MemberChange::named).unwrap_or(plain) {
+            let usual = if member_list.is_member(target) { MemberChange::Leave } else { MemberChange::Join };
+            match due.fault.command.as_deref().and_then(MemberChange::named).unwrap_or(usual) {
                 MemberChange::Leave => self.remove(due, target),
                 // When recorded faults are repeated, another server may have left. Add that one instead.
                 MemberChange::Join if member_list.is_member(target) => {
                     match member_list.all(MemberStatus::Removed).first() {
                         Some(removed) => self.add(due, *removed),
-                        None => self.miss(due, "server that can join"),
+                        None => self.note_no_target(due, "server that can join"),
                     }
                 }
                 MemberChange::Join => self.add(due, target),
@@ -80,47 +81,35 @@ impl Injector {
         let members = self.topology.member_list.all(MemberStatus::Member);
         // The last member never leaves, and a random change must stay within what the story tolerates.
         if !members.contains(&member) || members.len() < 2 || due.is_drawn() && !self.may_leave(member) {
-            return self.miss(due, "member that can leave");
+            return self.note_no_target(due, "member that can leave");
         }
-        let entry = self.report_action(
-            due,
-            member,
-            MemberChange::Leave.name(),
-            &format!("{} leaves", self.world.name(member)),
-        );
-        self.mark(due, member, "it is asked to leave");
+        let text = format!("{} leaves", self.world.name(member));
+        let entry = self.log_action(due, member, MemberChange::Leave.name(), &text);
+        self.trace_fault(due, member, "it is asked to leave");
         self.administrator().remove(member, MAX_LINGERING / (1 << (due.fault.random % 8)), entry);
     }
 
     fn add(&self, due: &DueFault, server: NodeId) {
         if !due.is_drawn() || self.may_change(server) {
-            let entry = self.report_action(
-                due,
-                server,
-                MemberChange::Join.name(),
-                &format!("{} joins", self.world.name(server)),
-            );
-            self.mark(due, server, "it is asked to join");
+            let text = format!("{} joins", self.world.name(server));
+            let entry = self.log_action(due, server, MemberChange::Join.name(), &text);
+            self.trace_fault(due, server, "it is asked to join");
             self.administrator().add(server, entry);
         }
     }
 
     /// Notes that a fault of a fixed sequence has found no target.
-    pub(super) fn miss(&self, due: &DueFault, role: &'static str) {
+    pub(super) fn note_no_target(&self, due: &DueFault, role: &'static str) {
         if due.fault.origin == FaultOrigin::Fixed {
             self.shared.borrow_mut().record.missed.push(SkipReason::Role(role));
         }
     }
 
-    /// Returns the index of the action in the record.
-    fn report_action(&self, due: &DueFault, node: NodeId, name: &str, text: &str) -> Option<usize> {
-        // `report` logs at once. The dropped future would only wait for the end of a fault.
-        drop(self.report(
-            due,
-            &[node],
-            text,
-            vec![FaultScope { command: Some(name.into()), ..self.struck(node) }],
-        ));
+    /// Adds an action to the fault log, and returns its index there.
+    fn log_action(&self, due: &DueFault, node: NodeId, name: &str, text: &str) -> Option<usize> {
+        let scope = FaultScope { command: Some(name.into()), ..self.scope_of(node) };
+        // `log_fault` logs at once. The dropped future would only wait for the end of a fault.
+        drop(self.log_fault(due, &[node], text, vec![scope]));
         self.shared.borrow().record.entries.len().checked_sub(1)
     }
 

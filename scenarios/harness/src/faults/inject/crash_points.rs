@@ -1,5 +1,4 @@
-//! Crashes right after an fsync or right before a reply. A crash at a random time rarely falls between two steps that
-//! follow each other at once.
+//! Crashes servers at *crash points*, right after an fsync or before a reply, which random times rarely hit.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -7,17 +6,16 @@ use std::rc::Rc;
 use futures::StreamExt;
 use futures::channel::mpsc;
 use stormglass_sim::NodeId;
-use stormglass_sim::chance::Ratio;
+use stormglass_sim::chance::{Ratio, Stream};
 
 use super::wait::FaultTrigger;
-use super::{Injector, PlannerState};
+use super::{Injector, TrackState};
 use crate::faults::active::{self, AppliedEffects, Effect};
 use crate::faults::rare_syncs::SyncCounts;
 use crate::faults::step::{Fault, FaultOrigin, FaultTargets, Script};
 use crate::support::{RandomStream, happens};
 use crate::weather::{Kind, PointCrashes, about};
 
-/// A server that has just crashed.
 struct CrashedServer {
     server: NodeId,
     crashes: PointCrashes,
@@ -26,19 +24,19 @@ struct CrashedServer {
 }
 
 impl Injector {
-    /// Crashes servers at crash points, and restarts them.
+    /// Crashes servers at crash points, and restarts them. The simulator asks a callback at each point, which cannot
+    /// wait. So the callback sends each crashed server to `finish_crash`.
     pub(super) async fn crash_at_points(self: &Rc<Self>, script: &Script) {
         let (world, plan) = (self.world, script.rates.crash_points.clone());
         if plan.is_empty() {
             return;
         }
-        let timing = move |crashes: &PointCrashes| RandomStream::Timing(crashes.point.into()).open(world);
-        let streams = Vec::from_iter(plan.iter().map(timing));
-        let probabilities = Vec::from_iter(plan.iter().map(|it| Cell::new(it.probability())));
+        let streams: Vec<_> = plan.iter().map(|crashes| self.timing_stream(crashes)).collect();
+        let probabilities: Vec<_> = plan.iter().map(|crashes| Cell::new(crashes.probability())).collect();
         let (this, syncs) = (self.clone(), RefCell::new(SyncCounts::default()));
         let (sender, crashed) = mpsc::unbounded();
         active::crash_if(world, move |server, point| {
-            let Some(index) = plan.iter().position(|it| it.point == point) else { return false };
+            let Some(index) = plan.iter().position(|crashes| crashes.point == point) else { return false };
             let (crashes, probability) = (plan[index], &probabilities[index]);
             // The number of similar syncs so far divides the probability, so that rare syncs are preferred.
             let similar = match crashes.prefers_rare_from {
@@ -49,33 +47,40 @@ impl Injector {
             let may_crash = crashes.prefers_rare_from.is_none_or(|from| this.now() >= from)
                 && this.topology.servers.contains(&server)
                 && this.has_room_for(server, Kind::Crashes)
-                && !this.is_stalled();
+                && !this.is_suspended();
             if !may_crash || !streams[index].chance(Ratio::from_f64(probability.get() / f64::from(similar))) {
                 return false;
             }
             // Crashes become rarer, so that servers make progress.
             probability.set(probability.get() / 2.0);
             let reservation = this.active.impose(world, vec![Effect::Outage(server, Kind::Crashes)]);
-            // `happens` is true unless shrinking has removed this crash.
+            // `happens` is no random choice, but the switch with which shrinking removes a fault.
             happens(world, point.into())
                 && sender.unbounded_send(CrashedServer { server, crashes, reservation }).is_ok()
         });
-        let complete = async |CrashedServer { server, crashes, reservation }| {
-            let kind = if crashes.power { Kind::PowerLosses } else { Kind::Crashes };
-            if crashes.power {
-                // The crash at the point and this power loss are one fault.
-                world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
-            }
-            let targets = FaultTargets::at(world, &[server]);
-            let fault = Fault::new(kind, targets, about(timing(&crashes), crashes.lasts), 0);
-            let cause = Some(FaultTrigger::Point(crashes.point));
-            let track = &mut PlannerState { cause, ..PlannerState::default() };
-            drop(reservation);
-            // The server is already down, and `Fixed` keeps the injector from skipping the fault and its restart.
-            if let Some(due) = self.due(Fault { origin: FaultOrigin::Fixed, ..fault }, track).await {
-                self.strike(due).await;
-            }
-        };
-        crashed.take_until(self.until(script.lasts)).for_each_concurrent(None, &complete).await;
+        let during_storm = crashed.take_until(self.sleep_until(script.lasts));
+        during_storm.for_each_concurrent(None, |crashed| self.finish_crash(crashed)).await;
+    }
+
+    /// Turns a crash into a usual fault, which is logged and ends with a restart.
+    async fn finish_crash(self: &Rc<Self>, CrashedServer { server, crashes, reservation }: CrashedServer) {
+        if crashes.power {
+            // The crash at the point and this power loss are one fault.
+            self.world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
+        }
+        let lasts = about(self.timing_stream(&crashes), crashes.lasts);
+        let targets = FaultTargets::at(self.world, &[server]);
+        let fault = Fault::new(crashes.kind(), targets, lasts, Fault::NO_DETAILS);
+        let trigger = Some(FaultTrigger::Point(crashes.point));
+        let track = &mut TrackState { trigger, ..TrackState::default() };
+        drop(reservation);
+        // The server is already down, and `Fixed` keeps the injector from skipping the fault and its restart.
+        if let Some(due) = self.prepare(Fault { origin: FaultOrigin::Fixed, ..fault }, track).await {
+            self.strike(due).await;
+        }
+    }
+
+    fn timing_stream(&self, crashes: &PointCrashes) -> Stream {
+        RandomStream::Timing(crashes.point.into()).open(self.world)
     }
 }

@@ -1,4 +1,7 @@
 //! Translates each kind of fault into its effects on nodes, links and disks, when the injector begins it.
+//!
+//! Most functions here first call `log_fault`, which returns a future for the fault's end. They then `impose` the
+//! effects `during` that future, and so return when the fault has ended.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -30,18 +33,20 @@ pub(super) fn can_hold(fault: &Fault, nodes: &TargetNodes, event: &Event) -> boo
 }
 
 impl Injector {
-    fn names(&self, nodes: &[NodeId]) -> Vec<String> {
-        nodes.iter().map(|node| self.world.name(*node)).collect()
+    /// Describes the links between two sets of nodes for the fault log.
+    fn scope_of_links(&self, nodes: &[NodeId], others: &[NodeId]) -> FaultScope {
+        let names = |nodes: &[NodeId]| nodes.iter().map(|node| self.world.name(*node)).collect();
+        FaultScope { nodes: names(nodes), from: names(others), ..FaultScope::default() }
     }
 
     /// Describes a node for the fault log: as "leader" if the story has just reported it as such, or else by name.
-    pub(super) fn struck(&self, node: NodeId) -> FaultScope {
-        let name = if self.named_leader() == Some(node) { "leader".into() } else { self.world.name(node) };
+    pub(super) fn scope_of(&self, node: NodeId) -> FaultScope {
+        let name = if self.reported_leader() == Some(node) { "leader".into() } else { self.world.name(node) };
         FaultScope { nodes: vec![name], ..FaultScope::default() }
     }
 
     /// Counts and traces a fault that the simulator does not record by itself.
-    pub(super) fn mark(&self, due: &DueFault, node: NodeId, text: &str) {
+    pub(super) fn trace_fault(&self, due: &DueFault, node: NodeId, text: &str) {
         self.world.mark_fault(due.fault.kind.name().noun, node);
         self.world.note_on(node, &format!("fault: {text}"));
     }
@@ -50,35 +55,32 @@ impl Injector {
         let cuts = self.cuts_of(due);
         let targets = &due.nodes.targets;
         // Skip a partition whose targets are all spare or removed servers.
-        if cuts.is_empty() || !targets.is_empty() && targets.iter().all(|it| self.is_stopped(*it)) {
+        if cuts.is_empty() || !targets.is_empty() && targets.iter().all(|node| self.is_no_member(*node)) {
             return;
         }
-        let servers = &self.topology.servers;
-        let is_rest = |nodes: &[NodeId]| {
-            nodes.len() + 1 == servers.len() && nodes.iter().all(|it| servers.contains(it))
-        };
-        let part = |cut: &NetworkCut| match cut.from[..] {
-            [node] if self.named_leader() == Some(node) && is_rest(&cut.to) && !cut.one_way => {
-                self.struck(node)
-            }
-            _ => FaultScope {
-                nodes: self.names(&cut.from),
-                from: self.names(&cut.to),
-                one_way: cut.one_way,
-                ..FaultScope::default()
-            },
-        };
-        let text = Vec::from_iter(cuts.iter().map(|cut| cut.describe(self.world))).join("; ");
-        let end = self.report(due, &due.nodes.targets, &text, cuts.iter().map(part).collect());
+        let texts: Vec<_> = cuts.iter().map(|cut| cut.describe(self.world)).collect();
+        let scopes = cuts.iter().map(|cut| self.scope_of_cut(cut)).collect();
+        let end = self.log_fault(due, targets, &texts.join("; "), scopes);
         self.active.cut(self.world, &cuts).during(end).await;
     }
 
+    /// Describes a cut for the fault log. One that isolates the leader from all other servers names only that role.
+    fn scope_of_cut(&self, NetworkCut { from, to, one_way }: &NetworkCut) -> FaultScope {
+        let servers = &self.topology.servers;
+        let is_to_rest = to.len() + 1 == servers.len() && to.iter().all(|node| servers.contains(node));
+        match from[..] {
+            [node] if self.reported_leader() == Some(node) && is_to_rest && !one_way => self.scope_of(node),
+            _ => FaultScope { one_way: *one_way, ..self.scope_of_links(from, to) },
+        }
+    }
+
+    /// Returns the cuts of a partition. By default it cuts off the other servers, or the clients of a single server.
     fn cuts_of(&self, due: &DueFault) -> Vec<NetworkCut> {
         let TargetNodes { targets, others, ranking } = &due.nodes;
         let Fault { mut shape, mut divides_clients, random, .. } = due.fault;
         // The top bit of `random` decides the direction of a one-way partition.
-        let cuts_from =
-            |others: &[NodeId], shape: PartitionShape| shape.cuts(targets, others, random >> 63 == 0);
+        let is_outward = random >> 63 == 0;
+        let cuts_from = |others: &[NodeId], shape: PartitionShape| shape.cuts(targets, others, is_outward);
         if !due.fault.targets.others.is_empty() {
             return cuts_from(others, shape);
         }
@@ -93,7 +95,11 @@ impl Injector {
             && divides_clients
             && has_peers
         {
-            (0..).zip(clients).for_each(|(nth, client)| cut.add(*client, random.rotate_right(nth) & 1 == 0));
+            // One bit of `random` for each client decides its side.
+            for (nth, client) in (0..).zip(clients) {
+                let side = if random.rotate_right(nth) & 1 == 0 { &mut cut.from } else { &mut cut.to };
+                side.push(*client);
+            }
         }
         // Exempt servers get no faults of their own, but an isolated target must not reach them either.
         match shape {
@@ -110,7 +116,7 @@ impl Injector {
         let (Some(setting), nodes) = (due.fault.setting, &due.nodes.targets) else { return };
         let links = nodes.iter().flat_map(|from| nodes.iter().map(|to| [*from, *to]));
         let effects = links.filter(|[from, to]| from != to).map(|link| Effect::Lossy(link, setting));
-        let end = self.report(due, nodes, &setting.to_string(), Vec::new());
+        let end = self.log_fault(due, nodes, &setting.to_string(), Vec::new());
         self.active.impose(self.world, effects.collect()).during(end).await;
     }
 
@@ -125,47 +131,45 @@ impl Injector {
             _ => {}
         }
         let text = setting.map_or(world.name(node), |setting| format!("{}, {setting}", world.name(node)));
-        let (end, left) = (self.report(due, &[node], &text, vec![self.struck(node)]), self.left_of(due));
+        let end = self.log_fault(due, &[node], &text, vec![self.scope_of(node)]);
+        let left = self.time_left_of(due);
         let effects = match kind {
             Kind::Pauses | Kind::ClientPauses => vec![Effect::Paused(node)],
-            Kind::Clocks => match *setting {
+            Kind::Clocks => {
+                // Without a setting, the clock is off by 50 ms to 51 s. The top bit decides the sign.
+                let offset_ns = (50_000_000 << (random % 11)) * if random >> 63 == 0 { 1 } else { -1 };
+                let exact = if let Some(Setting::Clock(fault)) = *setting { Some(fault) } else { None };
                 // A periodic change of a clock is undone only at the end of the storm, unless it is a freeze.
-                Some(Setting::Clock(fault))
-                    if *origin == FaultOrigin::Periodic && fault != ClockFault::Freeze =>
-                {
-                    return active::set_clock(world, node, fault);
+                let is_lasting = *origin == FaultOrigin::Periodic && exact != Some(ClockFault::Freeze);
+                match exact {
+                    Some(fault) if is_lasting => return active::set_clock(world, node, fault),
+                    _ => vec![Effect::Clock(node, exact.unwrap_or(ClockFault::Offset(offset_ns)))],
                 }
-                Some(Setting::Clock(fault)) => vec![Effect::Clock(node, fault)],
-                _ => {
-                    // From 50 ms to 51 s.
-                    let offset = (50_000_000 << (random % 11)) * if random >> 63 == 0 { 1 } else { -1 };
-                    vec![Effect::Clock(node, ClockFault::Offset(offset))]
-                }
-            },
+            }
             Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors => {
                 return active::fail_disk(world, node, *kind, *random, end).await;
             }
             Kind::Stalls => {
-                self.mark(due, node, &format!("its disk stalls for {}", span(left)));
+                self.trace_fault(due, node, &format!("its disk stalls for {}", span(left)));
                 vec![Effect::Stalled(node, world.now() + left)]
             }
             Kind::FullDisks => {
-                self.mark(due, node, &format!("its disk is full for {}", span(left)));
+                self.trace_fault(due, node, &format!("its disk is full for {}", span(left)));
                 vec![Effect::Full(node, random % 256)]
             }
             Kind::Resets => return active::reset_connections(world, node),
             Kind::SlowNodes => {
                 // From 25 ms to 1.6 s.
                 let delay = Duration::from_millis(25 << (random % 7));
-                // If `due.end` is set, a later step ends the fault, so its duration is not known yet.
-                let lasts = if due.end.is_some() { String::new() } else { format!(" for {}", span(left)) };
-                self.mark(due, node, &format!("its messages and syncs take {}{lasts}", span(delay)));
-                let others = self.topology.nodes().into_iter().chain(self.topology.exempt.clone());
-                let links = others.filter(|it| *it != node).flat_map(|other| [[node, other], [other, node]]);
-                links
-                    .map(|link| Effect::SlowLink(link, delay))
-                    .chain([Effect::SlowDisk(node, delay)])
-                    .collect()
+                // The duration of a fault that a later step ends is not known yet.
+                let lasts =
+                    if due.end_signal.is_some() { String::new() } else { format!(" for {}", span(left)) };
+                self.trace_fault(due, node, &format!("its messages and syncs take {}{lasts}", span(delay)));
+                let mut others = [self.topology.nodes(), self.topology.exempt.clone()].concat();
+                others.retain(|other| *other != node);
+                let links = others.into_iter().flat_map(|other| [[node, other], [other, node]]);
+                let slow_links = links.map(|link| Effect::SlowLink(link, delay));
+                slow_links.chain([Effect::SlowDisk(node, delay)]).collect()
             }
             _ => {
                 assert!(kind.is_outage(), "{kind:?} has no effect");
@@ -181,11 +185,13 @@ impl Injector {
     /// Takes a node down, for the kinds that end with a restart.
     async fn stop(&self, due: &DueFault, node: NodeId) {
         let (world, kind) = (self.world, due.fault.kind);
-        let mut is_overdue = false;
-        if matches!(kind, Kind::Restarts | Kind::Upgrades) {
+        let is_graceful = matches!(kind, Kind::Restarts | Kind::Upgrades);
+        if is_graceful {
             self.terminate(node).await;
-            is_overdue = world.is_up(node) && world.is_executable(node);
-            self.shared.borrow_mut().overdue.extend(is_overdue.then_some(node));
+        }
+        let is_overdue = is_graceful && world.is_up(node) && world.is_executable(node);
+        if is_overdue {
+            self.shared.borrow_mut().overdue.insert(node);
         }
         active::stop(world, node, kind);
         if is_overdue {
@@ -205,7 +211,7 @@ impl Injector {
         if kind == Kind::Wipes {
             hooks.on_wipe.inspect(|prepare| prepare(node));
         } else if kind == Kind::Upgrades {
-            self.mark(due, node, "it is upgraded");
+            self.trace_fault(due, node, "it is upgraded");
             hooks.on_upgrade.expect("a story with upgrades calls `Stage::on_upgrade`")(node);
         }
     }
@@ -226,7 +232,7 @@ impl Injector {
         let path = active::damage(self.world, node, damage, due.fault.random);
         if let Some(entry) = self.shared.borrow_mut().record.entries.last_mut() {
             entry.text +=
-                &path.as_ref().map_or(", which has no data".into(), |it| format!(", {}", it.display()));
+                &path.as_ref().map_or(", which has no data".into(), |path| format!(", {}", path.display()));
         }
         path.is_some()
     }
@@ -234,57 +240,55 @@ impl Injector {
     /// Delays messages to `node`. A fixed fault affects all the senders that it names, and a random one picks one.
     async fn delay(&self, due: &DueFault, node: NodeId) {
         let peers = if due.nodes.ranking.len() > 1 { &due.nodes.ranking } else { &self.topology.clients };
-        let mut senders = match due.fault.targets.others[..] {
-            [] => [&peers[..], &self.topology.exempt].concat(),
-            _ => due.nodes.others.clone(),
-        };
+        let others = [&peers[..], &self.topology.exempt].concat();
+        let mut senders = if due.fault.targets.others.is_empty() { others } else { due.nodes.others.clone() };
         // A link that the story itself holds must stay held.
-        let may_overlap = |sender| !due.is_drawn() && self.active.has(Effect::Held([sender, node]));
-        senders.retain(|it| *it != node && (may_overlap(*it) || !self.world.is_held(*it, node)));
+        let may_overlap = |from| !due.is_drawn() && self.active.has(Effect::Held([from, node]));
+        senders.retain(|&from| from != node && (may_overlap(from) || !self.world.is_held(from, node)));
         if due.is_drawn() {
-            senders = Vec::from_iter(due.pick(&senders));
+            senders = due.pick(&senders).into_iter().collect();
         }
         if senders.is_empty() {
             return;
         }
-        let part =
-            FaultScope { nodes: self.names(&[node]), from: self.names(&senders), ..FaultScope::default() };
-        let names = part.from.join(", ");
-        let end = self.report(due, &[node], &format!("{names} to {}", self.world.name(node)), vec![part]);
-        self.mark(due, node, &format!("messages from {names} are delayed for {}", span(self.left_of(due))));
+        let scope = self.scope_of_links(&[node], &senders);
+        let (names, lasts) = (scope.from.join(", "), span(self.time_left_of(due)));
+        let end = self.log_fault(due, &[node], &format!("{names} to {}", self.world.name(node)), vec![scope]);
+        self.trace_fault(due, node, &format!("messages from {names} are delayed for {lasts}"));
         let effects = senders.iter().map(|sender| Effect::Held([*sender, node]));
         self.active.impose(self.world, effects.collect()).during(end).await;
     }
 
     /// Suspends the thread that triggered the fault, or else the next thread that changes the disk.
     async fn hold(self: &Rc<Self>, due: &DueFault, node: NodeId) {
-        let (mut text, mut part, mut place) =
-            (self.world.name(node), self.struck(node), "before it changes the disk");
-        let occurrence;
-        match due.held.as_ref().map(|it| &it.event.action) {
+        let (mut text, mut scope) = (self.world.name(node), self.scope_of(node));
+        let mut place = "before it changes the disk";
+        // The thread stays suspended for as long as `due.held` or this variable keeps its event.
+        let next_change;
+        match due.held.as_ref().map(|held| &held.event.action) {
             Some(Action::Printed(line)) => {
                 // Timestamps and counters differ from run to run.
-                let on = line.split(char::is_numeric).max_by_key(|part| part.len()).map(str::to_owned);
-                part = FaultScope { nodes: vec!["printer".into()], on, ..part };
+                let on = line.split(char::is_numeric).max_by_key(|piece| piece.len()).map(str::to_owned);
+                scope = FaultScope { nodes: vec!["printer".into()], on, ..scope };
                 place = "while it prints a line";
             }
             Some(_) => {}
             None => {
                 // The next disk change is nearly always a write, so half of the variants wait for a sync.
                 let (this, takes_any) = (self.clone(), due.fault.random.is_multiple_of(2));
-                let change = next_event(Box::new(move |event| {
-                    event.node == node
-                        && !this.past.borrow().spares(event)
-                        && matches!(event.action, Action::Changes { operation, .. } if takes_any || operation == DiskOperation::Sync)
-                }));
-                occurrence = before(self.end_of(due), change).await;
-                let Some(occurrence) = &occurrence else { return };
-                text += &self
-                    .describe(&FaultTrigger::Event { event: occurrence.event.clone(), at: self.world.now() });
+                let is_wanted = move |event: &Event| {
+                    let Action::Changes { operation, .. } = event.action else { return false };
+                    let is_of_kind = takes_any || operation == DiskOperation::Sync;
+                    event.node == node && is_of_kind && !this.past.borrow().changes_spared_file(event)
+                };
+                next_change = before(self.end_of(due), next_event(Box::new(is_wanted))).await;
+                let Some(change) = &next_change else { return };
+                let trigger = FaultTrigger::Event { event: change.event.clone(), at: self.world.now() };
+                text += &self.describe(&trigger);
             }
         }
-        let end = self.report(due, &[node], &text, vec![part]);
-        self.mark(due, node, &format!("a thread waits for {} {place}", span(self.left_of(due))));
+        let end = self.log_fault(due, &[node], &text, vec![scope]);
+        self.trace_fault(due, node, &format!("a thread waits for {} {place}", span(self.time_left_of(due))));
         self.active.impose(self.world, vec![Effect::Holding(node)]).during(end).await;
     }
 
@@ -295,7 +299,7 @@ impl Injector {
             return;
         };
         let text = format!("the name {name} moves from {} to {}", self.world.name(from), self.world.name(to));
-        drop(self.report(due, &[node], &text, vec![self.struck(from)]));
-        self.mark(due, from, &text);
+        drop(self.log_fault(due, &[node], &text, vec![self.scope_of(from)]));
+        self.trace_fault(due, from, &text);
     }
 }

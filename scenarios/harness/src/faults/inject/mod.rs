@@ -1,8 +1,11 @@
-//! The injector, which runs a storm: it asks each planner for steps, waits as they say, and begins and ends their
-//! faults.
+//! The injector, which runs a storm: it asks each planner for steps, waits as they say, and begins and ends faults.
 //!
-//! The steps of one planner form a *track*. The tracks are recorded in a *script*, from which the storm can be
-//! replayed.
+//! The steps of one planner form a *track*, and all tracks run concurrently. They are recorded in a *script*, from
+//! which the storm can be replayed. A step that begins a fault passes through these files:
+//!
+//! 1. `roles.rs` resolves its targets, such as "the leader", to nodes, which yields a [`DueFault`].
+//! 2. `limits.rs` skips it if the story would not tolerate it now.
+//! 3. `effects.rs` applies it, `report.rs` logs it, and both wait for its end.
 
 mod administration;
 mod crash_points;
@@ -18,7 +21,7 @@ use std::collections::BTreeMap;
 use std::future::{poll_fn, ready};
 use std::pin::pin;
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -44,25 +47,24 @@ use crate::weather::{Kind, Weather};
 /// The interval at which a fault tests a condition that it waits for.
 const POLL: Duration = Duration::from_millis(10);
 
+/// The state of one storm, or of one sequence of faults outside of a storm.
 pub(crate) struct Injector {
     world: World,
     topology: Topology,
     shared: Rc<RefCell<StormState>>,
     active: Rc<ActiveEffects>,
     idle: Rc<IdlePeriods>,
-    /// The idle time before this injector was created.
     earlier_idle_time: Duration,
     traffic: PeerTraffic,
     past: RefCell<PastEvents>,
     pub(crate) began: Duration,
     pub(crate) max_down: usize,
-    /// The time of the storm at which all faults end, if they are random.
-    end: Option<Duration>,
-    /// Whether each fault gets a random decision that `shrink` can turn off. If not, the caller has drawn that
-    /// decision.
-    decides: bool,
+    /// The length of a storm of random faults. A fixed sequence has none.
+    random_storm_length: Option<Duration>,
+    /// Whether each fault gets a decision with which `shrink` can remove it. If not, the caller has drawn that.
+    has_removable_faults: bool,
     /// The index of the storm's script in the fault log. Only storms with a fault strategy record one.
-    script: Option<usize>,
+    script_index: Option<usize>,
     /// Whether the storm's clock stops while the check `progress` waits for a stalled majority to respond.
     waits_for_progress: bool,
     /// Whether an upgrade or the final outage may stop servers after the end of the storm.
@@ -79,15 +81,17 @@ pub(crate) struct Injector {
 
 /// The state that the injector keeps between the steps of one planner.
 #[derive(Default)]
-struct PlannerState {
-    cause: Option<FaultTrigger>,
+struct TrackState {
+    /// What has ended the latest wait, unless it has timed out.
+    trigger: Option<FaultTrigger>,
     /// Keeps the thread of the latest event suspended.
     occurrence: Option<Occurrence>,
+    /// The record of the latest wait, with which another run can repeat it.
     waited: Option<FinishedWait>,
     /// The node whose log line was last awaited.
     printer: Option<NodeId>,
     /// Whether the planner has ever waited for a number of acknowledged writes.
-    follows_progress: bool,
+    counts_writes: bool,
     /// The time in the world at which the planner's latest `Until` ended or its latest `Wait` began. Faults with the
     /// same value count as having chosen their targets together.
     round: Duration,
@@ -103,10 +107,10 @@ struct DueFault {
     fault: Fault,
     nodes: TargetNodes,
     /// The time of the storm at which it ends, or is expected to.
-    until: Duration,
+    expected_end: Duration,
     /// The signal of its end, if a later step ends it instead of the time.
-    end: Option<FaultEnd>,
-    cause: Option<FaultTrigger>,
+    end_signal: Option<FaultEnd>,
+    trigger: Option<FaultTrigger>,
     /// The suspended thread, if the fault is a thread stall.
     held: Option<Occurrence>,
     /// The wait that came before it.
@@ -123,10 +127,16 @@ impl RunningFaults<'_> {
     async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         poll_fn(|context| {
-            self.0.retain_mut(|fault| fault.poll_unpin(context).is_pending());
+            _ = self.poll_all(context);
             work.as_mut().poll(context)
         })
         .await
+    }
+
+    /// Polls each fault once, and is ready when all have ended.
+    fn poll_all(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        self.0.retain_mut(|fault| fault.poll_unpin(context).is_pending());
+        if self.0.is_empty() { Poll::Ready(()) } else { Poll::Pending }
     }
 }
 
@@ -143,9 +153,9 @@ impl Injector {
             past: RefCell::default(),
             began: world.now(),
             max_down: usize::MAX,
-            end: None,
-            decides: false,
-            script: None,
+            random_storm_length: None,
+            has_removable_faults: false,
+            script_index: None,
             waits_for_progress: false,
             has_late_outages: false,
             earlier_writes: shared.borrow().progress.writes,
@@ -155,39 +165,39 @@ impl Injector {
         }
     }
 
-    /// Runs a storm, and then ends all faults. A fixed sequence has no weather.
+    /// Runs the tracks, rates and crash points of a storm, and ends all faults. A fixed sequence has no weather.
     pub(crate) async fn storm(
         mut self,
         script: &Script,
         planners: Vec<Box<dyn Planner>>,
         weather: Option<&Weather>,
     ) {
-        self.decides = true;
+        self.has_removable_faults = true;
         if let Some(weather) = weather {
             self.max_down = weather.max_down;
-            self.end = Some(script.lasts);
+            self.random_storm_length = Some(script.lasts);
             self.past.get_mut().spared_files = weather.spared_files;
             // Lost messages, failing disks and wrong clocks may stop a correct majority for as long as they last.
             self.waits_for_progress = script.rates.link.is_none()
                 && script.rates.disks.is_empty()
-                && !(weather.has(Kind::Clocks) && planners.iter().any(|it| it.is_periodic()));
+                && !(weather.has(Kind::Clocks) && planners.iter().any(|planner| planner.is_periodic()));
             self.has_late_outages = weather.has(Kind::Upgrades) || weather.final_outage.is_some();
         }
         if !script.strategies.is_empty() {
             let scripts = &mut self.shared.borrow_mut().record.scripts;
-            self.script = Some(scripts.len());
+            self.script_index = Some(scripts.len());
             scripts.push(Script { tracks: vec![Vec::new(); planners.len()], ..script.clone() });
         }
         self.shared.borrow_mut().progress.wants_reads = script.wants_reads;
         self.shared.borrow_mut().progress.stalled_for = Duration::ZERO;
         let this = Rc::new(self);
-        let _counter = this.script.map(|_| this.clone().count_events());
+        let _event_counter = this.script_index.is_some().then(|| this.clone().count_events());
         active::begin_rates(this.world, &this.topology, &script.rates);
         // Faults that may target the leader need samples of the traffic, from which it is guessed.
-        let is_targeted = this.script.is_some() || planners.iter().any(|planner| !planner.is_periodic());
-        let tracks = join_all(planners.into_iter().enumerate().map(|(nth, it)| this.follow(nth, it)));
-        let storm = join3(this.until(script.lasts), tracks, this.crash_at_points(script));
-        if is_targeted {
+        let needs_traffic = this.script_index.is_some() || !planners.iter().all(|one| one.is_periodic());
+        let tracks = planners.into_iter().enumerate().map(|(index, planner)| this.follow(index, planner));
+        let storm = join3(this.sleep_until(script.lasts), join_all(tracks), this.crash_at_points(script));
+        if needs_traffic {
             select(pin!(storm), pin!(this.traffic.watch())).await;
         } else {
             storm.await;
@@ -210,61 +220,57 @@ impl Injector {
         }))
     }
 
-    /// Takes the steps of a planner as the track `number`, and returns when all its faults have ended.
-    async fn follow(self: &Rc<Self>, number: usize, mut planner: Box<dyn Planner>) {
-        let (mut track, mut running) = (PlannerState::default(), RunningFaults::default());
-        let mut plan = |track: &PlannerState| planner.next(&self.view(track));
+    /// Takes the steps of a planner as the track at `index`, and returns when all its faults have ended.
+    async fn follow(self: &Rc<Self>, index: usize, mut planner: Box<dyn Planner>) {
+        let (mut track, mut running) = (TrackState::default(), RunningFaults::default());
+        let mut plan = |track: &TrackState| planner.next(&self.view(track));
         while let Some(steps) = plan(&track) {
             for step in steps.into_iter().filter(|step| self.admits(step)) {
-                self.edit_script(number, |steps| steps.push(step.clone()));
-                if let Some(due) = running.during(self.take(step, number, &mut track)).await {
+                self.edit_script(index, |steps| steps.push(step.clone()));
+                if let Some(due) = running.during(self.take(step, index, &mut track)).await {
                     running.0.push(self.strike(due).boxed_local());
                 }
                 // Poll the faults once, so that this step takes effect before the next.
                 running.during(ready(())).await;
             }
         }
-        track.ends.values().for_each(|end| _ = end.set(None));
+        for end in track.ends.values() {
+            _ = end.set(None);
+        }
         drop(track);
-        poll_fn(|context| {
-            running.0.retain_mut(|fault| fault.poll_unpin(context).is_pending());
-            if running.0.is_empty() { Poll::Ready(()) } else { Poll::Pending }
-        })
-        .await;
+        poll_fn(|context| running.poll_all(context)).await;
     }
 
-    /// Returns false for a step that comes too late, or that `shrink` has removed. It then leaves no trace in the
-    /// script.
+    /// Returns false for a step that comes too late, or that `shrink` has removed. It then stays out of the script.
     fn admits(&self, step: &PlanStep) -> bool {
-        match step {
-            _ if self.has_ended_early() => false,
-            PlanStep::Begin(fault) if self.left().is_zero() && fault.kind != Kind::Upgrades => false,
-            PlanStep::Begin(_) if !self.decides => true,
-            PlanStep::Begin(fault) if self.script.is_some() => {
-                self.world.stream(&of_steps(fault.kind.name())).happens()
-            }
-            PlanStep::Begin(fault) => happens(self.world, fault.kind.name()),
-            _ => !self.left().is_zero(),
+        let is_over = self.time_left().is_zero();
+        let PlanStep::Begin(Fault { kind, .. }) = step else { return !is_over };
+        // Every server gets its upgrade, even after the planned end.
+        if self.has_ended_early() || is_over && *kind != Kind::Upgrades {
+            return false;
+        }
+        if !self.has_removable_faults {
+            return true;
+        }
+        // `happens` is no random choice, but the switch with which shrinking removes a fault.
+        match self.script_index {
+            Some(_) => self.world.stream(&of_steps(kind.name())).happens(),
+            None => happens(self.world, kind.name()),
         }
     }
 
-    /// Takes one step of the track `number`. Returns the fault to inject, if the step begins one.
-    async fn take(
-        self: &Rc<Self>,
-        step: PlanStep,
-        number: usize,
-        track: &mut PlannerState,
-    ) -> Option<DueFault> {
+    /// Takes one step of the track at `index`. Returns the fault to inject, if the step begins one.
+    async fn take(self: &Rc<Self>, step: PlanStep, index: usize, track: &mut TrackState) -> Option<DueFault> {
         match step {
             PlanStep::Until(time) => {
                 track.forget_wait();
-                self.until(time).await;
+                self.sleep_until(time).await;
                 track.round = self.world.now();
             }
             PlanStep::Wait(wait) => {
                 // After a wait for a random event, the script gets a wait for the event that was chosen.
                 let resolved = self.wait(wait, track).await?;
-                self.edit_script(number, |steps| {
+                self.edit_script(index, |steps| {
                     steps.pop();
                     steps.push(PlanStep::Wait(resolved));
                 });
@@ -272,7 +278,7 @@ impl Injector {
             PlanStep::Sleep(Duration::ZERO) => {}
             PlanStep::Sleep(time) => {
                 track.occurrence = None;
-                self.until(self.now() + time).await;
+                self.sleep_until(self.now() + time).await;
             }
             PlanStep::FindLeader => _ = self.find_leader(&self.topology.possible_leaders(self.world)).await,
             PlanStep::AwaitTurn => {
@@ -280,21 +286,23 @@ impl Injector {
                 self.await_turn().await;
             }
             PlanStep::End(label) => {
-                _ = track.ends.remove(&label)?.set(track.waited.clone().filter(|it| it.to.at == self.now()))
+                let end = track.ends.remove(&label)?;
+                _ = end.set(track.waited.clone().filter(|wait| wait.to.at == self.now()));
             }
-            PlanStep::Begin(fault) => return self.due(fault, track).await,
+            PlanStep::Begin(fault) => return self.prepare(fault, track).await,
         }
         None
     }
 
-    async fn due(&self, fault: Fault, track: &mut PlannerState) -> Option<DueFault> {
-        let until = self.now() + fault.lasts.min(self.left());
+    /// Resolves the targets of a fault, and attaches what its track has waited for. Returns `None` if one is missing.
+    async fn prepare(&self, fault: Fault, track: &mut TrackState) -> Option<DueFault> {
+        let expected_end = self.now() + fault.lasts.min(self.time_left());
         let nodes = self.resolve(&fault.targets, track).await?;
         Some(DueFault {
-            until,
-            end: fault.label.map(|label| track.ends.entry(label).or_default().clone()),
-            cause: track.cause.clone(),
-            held: track.occurrence.take_if(|it| effects::can_hold(&fault, &nodes, &it.event)),
+            expected_end,
+            end_signal: fault.label.map(|label| track.ends.entry(label).or_default().clone()),
+            trigger: track.trigger.clone(),
+            held: track.occurrence.take_if(|held| effects::can_hold(&fault, &nodes, &held.event)),
             after: track.waited.clone(),
             round: track.round,
             fault,
@@ -303,27 +311,27 @@ impl Injector {
     }
 
     fn edit_script(&self, track: usize, edit: impl FnOnce(&mut Vec<PlanStep>)) {
-        if let Some(number) = self.script {
+        if let Some(number) = self.script_index {
             edit(&mut self.shared.borrow_mut().record.scripts[number].tracks[track]);
         }
     }
 
-    fn view<'a>(&'a self, track: &'a PlannerState) -> StormView<'a> {
+    fn view<'a>(&'a self, track: &'a TrackState) -> StormView<'a> {
         StormView {
             world: self.world,
             topology: &self.topology,
             traffic: &self.traffic,
             actions: Ref::map(self.shared.borrow(), |shared| &shared.actions),
             now: self.now(),
-            left: self.left(),
+            left: self.time_left(),
             writes: self.writes(),
-            has_room: self.down().len() < self.max_down,
-            event: track.cause.as_ref().and_then(FaultTrigger::event),
-            named_leader: self.named_leader(),
+            has_room: self.members_down().len() < self.max_down,
+            event: track.trigger.as_ref().and_then(FaultTrigger::event),
+            reported_leader: self.reported_leader(),
         }
     }
 
-    /// Returns the time of the storm, which stands still during idle periods.
+    /// Returns the time of the storm, which stands still during idle periods and while the storm is suspended.
     fn now(&self) -> Duration {
         let stalled =
             if self.waits_for_progress { self.shared.borrow().progress.stalled_for } else { Duration::ZERO };
@@ -331,12 +339,9 @@ impl Injector {
         (self.world.now() - self.began).saturating_sub(stalled + idle)
     }
 
-    fn left(&self) -> Duration {
-        if self.has_ended_early() {
-            Duration::ZERO
-        } else {
-            self.end.unwrap_or(Duration::MAX).saturating_sub(self.now())
-        }
+    fn time_left(&self) -> Duration {
+        let length = self.random_storm_length.unwrap_or(Duration::MAX);
+        if self.has_ended_early() { Duration::ZERO } else { length.saturating_sub(self.now()) }
     }
 
     fn has_ended_early(&self) -> bool {
@@ -344,9 +349,9 @@ impl Injector {
     }
 
     /// Waits until this time of the storm, or until its end.
-    async fn until(&self, time: Duration) {
-        while self.now() < time && !self.left().is_zero() {
-            let timer = pin!(sleep(self.left().min(time - self.now())));
+    async fn sleep_until(&self, time: Duration) {
+        while self.now() < time && !self.time_left().is_zero() {
+            let timer = pin!(sleep(self.time_left().min(time - self.now())));
             let early_end = self.shared.borrow().early_end.clone();
             match early_end {
                 Some(end) => drop(select(end, timer).await),
@@ -357,9 +362,9 @@ impl Injector {
     }
 }
 
-impl PlannerState {
+impl TrackState {
     fn forget_wait(&mut self) {
-        self.cause = None;
+        self.trigger = None;
         self.occurrence = None;
         self.waited = None;
     }
@@ -371,6 +376,7 @@ impl DueFault {
         self.fault.origin == FaultOrigin::Drawn
     }
 
+    /// Picks an item by the fault's random number.
     fn pick<T: Clone>(&self, items: &[T]) -> Option<T> {
         items.get(self.fault.random.checked_rem(items.len() as u64)? as usize).cloned()
     }

@@ -10,19 +10,17 @@ use super::{Injector, POLL};
 use crate::faults::active::{self, Effect};
 use crate::weather::Kind;
 
-/// How long a server keeps running after its disk works again. Meanwhile clients see what the error has done to its
-/// memory.
+/// How long a server keeps running after its disk works again, so that clients see what the error did to its memory.
 const REACTION: Duration = Duration::from_millis(500);
 
 impl Injector {
     /// Restarts a server if the fault of this kind, which has just ended, made an operation of its disk fail.
-    pub(super) async fn repair(&self, node: NodeId, kind: Kind) {
+    pub(super) async fn restart_after_disk_error(&self, node: NodeId, kind: Kind) {
         let world = self.world;
         if !self.shared.borrow().has_operator || !kind.fails_disk() || !world.had_disk_fault(node) {
             return;
         }
         let starts = world.starts(node);
-        let is_untouched = || world.starts(node) == starts && !self.is_stopped(node);
         let react = async {
             let deadline = world.now() + REACTION;
             while world.is_up(node) && world.now() < deadline {
@@ -30,7 +28,8 @@ impl Injector {
             }
         };
         self.active.impose(world, vec![Effect::Outage(node, kind)]).during(react).await;
-        if !is_untouched() {
+        // Something else may have restarted or removed the server meanwhile.
+        if world.starts(node) != starts || self.is_no_member(node) {
             return;
         }
         world.note_on(node, "it is restarted, because its disk has failed");

@@ -17,7 +17,8 @@ use crate::weather::Kind;
 
 impl Injector {
     /// Logs that a fault takes effect now. The returned future waits until the fault ends, and logs the actual end.
-    pub(super) fn report<'a>(
+    /// `parts` names its nodes as a story file would, with one part for each cut of a partition.
+    pub(super) fn log_fault<'a>(
         &'a self,
         due: &'a DueFault,
         targets: &[NodeId],
@@ -28,27 +29,34 @@ impl Injector {
             self.shared.borrow_mut().actions.note_fault();
         }
         // A restart at a disk change, a sync or a reply also counts as a fault of the kind `CrashPoints`.
-        let is_at_point = match &due.cause {
+        let is_at_point = match &due.trigger {
             Some(FaultTrigger::Event { event, .. }) => matches!(event.action, Action::Changes { .. }),
-            cause => cause.is_some(),
+            trigger => trigger.is_some(),
         };
-        let point = (is_at_point && due.fault.kind.restarts()).then_some(Kind::CrashPoints);
-        self.shared.borrow_mut().record.struck.extend(point.into_iter().chain([due.fault.kind]));
+        if is_at_point && due.fault.kind.restarts() {
+            self.shared.borrow_mut().record.struck.push(Kind::CrashPoints);
+        }
+        self.shared.borrow_mut().record.struck.push(due.fault.kind);
         // Periodic faults get no entries, since reports give only their rates.
-        let index = (due.fault.origin != FaultOrigin::Periodic).then(|| {
+        let mut index = None;
+        if due.fault.origin != FaultOrigin::Periodic {
             let entry = self.entry(due, targets, text, parts);
             let mut shared = self.shared.borrow_mut();
             shared.progress.announce_change();
+            index = Some(shared.record.entries.len());
             shared.record.entries.push(entry);
-            shared.record.entries.len() - 1
-        });
-        let show = self.shared.borrow().hooks.show.clone();
-        let fault =
-            show.as_ref().map(|_| format!("{}: {text}", due.fault.kind.name().noun)).unwrap_or_default();
-        show.iter().for_each(|show| show(&format!("fault: {fault}")));
+        }
+        // With `--logs`, the beginning and the end are also printed.
+        let printer = self.shared.borrow().hooks.show.clone();
+        let printer = printer.map(|print| (print, format!("fault: {}: {text}", due.fault.kind.name().noun)));
+        if let Some((print, line)) = &printer {
+            print(line);
+        }
         async move {
             self.end_of(due).await;
-            show.iter().for_each(|show| show(&format!("end of fault: {fault}")));
+            if let Some((print, line)) = &printer {
+                print(&format!("end of {line}"));
+            }
             let (Some(index), now) = (index, self.now()) else { return };
             let mut shared = self.shared.borrow_mut();
             shared.progress.announce_change();
@@ -56,37 +64,32 @@ impl Injector {
             entry.end_at(self.world.now());
             if let Some(applied) = &mut entry.applied {
                 applied.end = now;
-                applied.until = due.end.as_ref().and_then(|end| end.get()?.clone());
+                applied.until = due.end_signal.as_ref().and_then(|end| end.get()?.clone());
             }
         }
     }
 
     pub(super) async fn end_of(&self, due: &DueFault) {
-        match &due.end {
+        match &due.end_signal {
             // `Injector::follow` polls its faults after each step, so this needs no waker.
             Some(end) => poll_fn(|_| if end.get().is_some() { Poll::Ready(()) } else { Poll::Pending }).await,
-            None => self.until(due.until).await,
+            None => self.sleep_until(due.expected_end).await,
         }
     }
 
     /// Returns how long a fault is expected to last from now on.
-    pub(super) fn left_of(&self, due: &DueFault) -> Duration {
-        if due.fault.kind.is_instant() { Duration::ZERO } else { due.until.saturating_sub(self.now()) }
+    pub(super) fn time_left_of(&self, due: &DueFault) -> Duration {
+        if due.fault.kind.is_instant() { Duration::ZERO } else { due.expected_end.saturating_sub(self.now()) }
     }
 
     fn entry(&self, due: &DueFault, targets: &[NodeId], text: &str, parts: Vec<FaultScope>) -> LoggedFault {
-        let Fault { kind, random, shape, divides_clients, .. } = due.fault;
-        let (world, lasts) = (self.world, self.left_of(due));
-        let cause = due.cause.as_ref().map(|cause| self.describe(cause)).unwrap_or_default();
-        let role = match self.leader.get() {
-            Some(ReportedLeader { node, at }) if at == world.now() => {
-                format!(" ({} is the leader)", world.name(node))
-            }
-            Some(ReportedLeader { node, at }) => {
-                format!(" ({} was the leader at {})", world.name(node), span(at))
-            }
-            None => String::new(),
-        };
+        let Fault { kind, random, .. } = due.fault;
+        let (world, lasts) = (self.world, self.time_left_of(due));
+        let trigger = due.trigger.as_ref().map(|trigger| self.describe(trigger)).unwrap_or_default();
+        let role = self.leader.get().map_or(String::new(), |ReportedLeader { node, at }| {
+            let earlier = format!("was the leader at {}", span(at));
+            format!(" ({} {})", world.name(node), if at == world.now() { "is the leader" } else { &earlier })
+        });
         let part = |struck| InjectedFault {
             kind,
             storm_began_ns: self.began.as_nanos() as u64,
@@ -95,49 +98,63 @@ impl Injector {
             struck,
             variant: kind.has_variants().then(|| format!("{random:x}")),
         };
-        let indices = |nodes: &[NodeId]| nodes.iter().filter_map(|node| self.index_of(*node)).collect();
-        // A reported leader counts only if it was looked up in the planner's current round. Otherwise guess it.
-        let named = self.leader.get().filter(|it| it.at >= due.round && due.is_drawn()).map(|it| it.node);
-        let leader = || named.or_else(|| self.traffic.dominant(&self.topology.possible_leaders(world)));
-        let is_at_crash_point = matches!(due.cause, Some(FaultTrigger::Point(_)));
-        let change =
-            targets.first().filter(|_| is_at_crash_point).and_then(|it| self.wait_for_last_change(*it));
-        // A crash keeps the page cache, so it has the same effect at the beginning of a sync as at its end.
-        let is_early =
-            kind == Kind::Crashes && matches!(due.cause, Some(FaultTrigger::Point(CrashPoint::Synced)));
-        // What another run needs to repeat a random fault. Only storms with a fault strategy have a `script`.
-        let applied = self.script.filter(|_| due.is_drawn() || is_at_crash_point).map(|storm| AppliedFault {
-            storm,
-            kind,
-            is_at_crash_point,
-            at: change.as_ref().filter(|_| is_early).map_or(self.now(), |it| it.to.at),
-            after: change.or_else(|| due.after.clone()),
-            until: None,
-            end: self.now() + lasts,
-            targets: indices(targets),
-            ranking: indices(&due.nodes.ranking),
-            leader: leader().and_then(|node| self.index_of(node)),
-            is_leader_named: named.is_some(),
-            episode: due.fault.targets.roles.map_or(due.round.as_nanos() as u64, |roles| roles.random),
-            random,
-            shape,
-            divides_clients,
-            command: due.fault.command.clone(),
-        });
-        let parts = parts.into_iter().map(part).collect();
         LoggedFault {
             kind,
             is_active: !kind.is_instant(),
             during: world.now()..world.now() + lasts,
-            text: format!("{text}{cause}{role}"),
-            parts,
-            applied,
+            text: format!("{text}{trigger}{role}"),
+            parts: parts.into_iter().map(part).collect(),
+            applied: self.circumstances(due, targets),
         }
     }
 
+    /// Returns what another run needs to repeat a fault, if a fault strategy or a crash point has caused it.
+    fn circumstances(&self, due: &DueFault, targets: &[NodeId]) -> Option<AppliedFault> {
+        let Fault { kind, random, shape, divides_clients, .. } = due.fault;
+        let storm = self.script_index?;
+        let (mut at, mut after) = (self.now(), due.after.clone());
+        let is_at_crash_point = matches!(due.trigger, Some(FaultTrigger::Point(_)));
+        if !is_at_crash_point && !due.is_drawn() {
+            return None;
+        }
+        // Another run finds a crash point by the disk change before it.
+        if is_at_crash_point
+            && let Some(change) = targets.first().and_then(|node| self.wait_for_last_change(*node))
+        {
+            // A crash keeps the page cache, so it has the same effect at the beginning of a sync as at its end.
+            if kind == Kind::Crashes && matches!(due.trigger, Some(FaultTrigger::Point(CrashPoint::Synced))) {
+                at = change.to.at;
+            }
+            after = Some(change);
+        }
+        // A reported leader counts only if it was looked up in the planner's current round. Otherwise guess it.
+        let reported = self.leader.get().filter(|leader| leader.at >= due.round && due.is_drawn());
+        let guess = || self.traffic.dominant(&self.topology.possible_leaders(self.world));
+        let leader = reported.map(|leader| leader.node).or_else(guess);
+        let indices = |nodes: &[NodeId]| nodes.iter().filter_map(|node| self.index_of(*node)).collect();
+        Some(AppliedFault {
+            storm,
+            kind,
+            is_at_crash_point,
+            at,
+            after,
+            until: None,
+            end: self.now() + self.time_left_of(due),
+            targets: indices(targets),
+            ranking: indices(&due.nodes.ranking),
+            leader: leader.and_then(|node| self.index_of(node)),
+            is_leader_named: reported.is_some(),
+            episode: due.fault.targets.order.map_or(due.round.as_nanos() as u64, |order| order.random),
+            random,
+            shape,
+            divides_clients,
+            command: due.fault.command.clone(),
+        })
+    }
+
     /// Describes what triggered a fault, such as ", right after db1 connected to db2".
-    pub(super) fn describe(&self, cause: &FaultTrigger) -> String {
-        let (event, delay) = match cause {
+    pub(super) fn describe(&self, trigger: &FaultTrigger) -> String {
+        let (event, delay) = match trigger {
             FaultTrigger::Sync(_) => return ", as it began a sync".to_owned(),
             FaultTrigger::Point(CrashPoint::Synced) => return ", right after an fsync".to_owned(),
             FaultTrigger::Point(CrashPoint::Replying) => return ", right before a reply".to_owned(),

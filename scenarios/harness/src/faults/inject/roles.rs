@@ -6,7 +6,7 @@ use futures::future::OptionFuture;
 use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 
-use super::{Injector, PlannerState};
+use super::{Injector, TrackState};
 use crate::faults::log::SkipReason;
 use crate::faults::step::{FaultTargets, NodeSelector, ServerOrder};
 
@@ -26,49 +26,57 @@ pub(super) struct TargetNodes {
 }
 
 impl Injector {
-    /// Resolves the targets. Returns `None` if they name a former leader or the server that printed an awaited log
-    /// line, and there is no such server.
+    /// Resolves the targets. Returns `None` if they name a former leader or a log line's printer, and there is none.
     pub(super) async fn resolve(
         &self,
         targets: &FaultTargets,
-        track: &mut PlannerState,
+        track: &mut TrackState,
     ) -> Option<TargetNodes> {
         let servers = &self.topology.servers;
-        let named =
-            targets.among.iter().filter_map(|name| self.world.id(name)).filter(|it| servers.contains(it));
-        // The servers that `among` names come first, and `roles` orders them. The others are appended.
-        let mut ranking = if targets.among.is_empty() { servers.clone() } else { named.collect() };
-        if let Some(roles) = targets.roles {
+        // The ranking begins with the servers of `among`, ordered by `order`. The other servers follow.
+        let listed = targets.among.iter().filter_map(|name| self.world.id(name));
+        let listed = listed.filter(|node| servers.contains(node)).collect();
+        let mut ranking = if targets.among.is_empty() { servers.clone() } else { listed };
+        if let Some(order) = targets.order {
             // Resume the thread of the latest event, since a suspended server could not say that it leads.
             track.occurrence = None;
-            ranking = self.rank(ranking, roles).await;
+            ranking = self.rank(ranking, order).await;
         }
-        ranking.extend(Vec::from_iter(servers.iter().filter(|it| !ranking.contains(it))));
+        let rest: Vec<_> = servers.iter().filter(|server| !ranking.contains(server)).collect();
+        ranking.extend(rest);
         let leaders = self.leaders.borrow();
-        let find = |selector: &NodeSelector| match selector {
-            NodeSelector::Node(name) => self.world.id(name).map(Ok),
-            NodeSelector::Rank(rank) => ranking.get(*rank).copied().map(Ok),
-            NodeSelector::Printer => {
-                Some(track.printer.filter(|node| servers.contains(node)).ok_or("printer"))
+        let former_leader = leaders.iter().rfind(|leader| Some(*leader) != leaders.last()).copied();
+        let printer = track.printer.filter(|node| servers.contains(node));
+        let find = |selectors: &[NodeSelector]| {
+            let mut nodes = Vec::new();
+            for selector in selectors {
+                match selector {
+                    NodeSelector::Node(name) => nodes.extend(self.world.id(name)),
+                    NodeSelector::Rank(rank) => nodes.extend(ranking.get(*rank).copied()),
+                    NodeSelector::Printer => nodes.push(self.require(printer, "printer")?),
+                    NodeSelector::FormerLeader => nodes.push(self.require(former_leader, "former-leader")?),
+                }
             }
-            NodeSelector::FormerLeader => {
-                Some(leaders.iter().rfind(|it| Some(*it) != leaders.last()).copied().ok_or("former-leader"))
-            }
+            Some(nodes)
         };
-        let find_all = |all: &[NodeSelector]| {
-            let nodes: Result<Vec<NodeId>, _> = all.iter().filter_map(find).collect();
-            nodes.map_err(|role| self.shared.borrow_mut().record.missed.push(SkipReason::Role(role))).ok()
-        };
-        Some(TargetNodes { targets: find_all(&targets.nodes)?, others: find_all(&targets.others)?, ranking })
+        Some(TargetNodes { targets: find(&targets.nodes)?, others: find(&targets.others)?, ranking })
     }
 
-    /// Shuffles the servers, with unavailable ones last and, if `roles.is_targeted`, the leader first.
-    async fn rank(&self, mut servers: Vec<NodeId>, roles: ServerOrder) -> Vec<NodeId> {
-        // Steps with the same `roles` share one order, so that they can strike the same server.
-        if let Some(known) = self.rankings.borrow().get(&roles.random) {
+    /// Passes on the server that has a role, and notes in the fault log if there is none.
+    fn require(&self, server: Option<NodeId>, role: &'static str) -> Option<NodeId> {
+        if server.is_none() {
+            self.shared.borrow_mut().record.missed.push(SkipReason::Role(role));
+        }
+        server
+    }
+
+    /// Shuffles the servers, with unavailable ones last and, if `order.is_targeted`, the leader first.
+    async fn rank(&self, mut servers: Vec<NodeId>, order: ServerOrder) -> Vec<NodeId> {
+        // Steps with the same `order` share one ranking, so that they can strike the same server.
+        if let Some(known) = self.rankings.borrow().get(&order.random) {
             return known.clone();
         }
-        let mut random = roles.random;
+        let mut random = order.random;
         for count in (2..=servers.len()).rev() {
             servers.swap(count - 1, (random % count as u64) as usize);
             random = random.rotate_right(7);
@@ -76,31 +84,31 @@ impl Injector {
         let is_available = |server: &NodeId| {
             self.world.is_up(*server)
                 && self.active.outage_of(*server).is_none()
-                && !(roles.prefers_connected && self.topology.is_cut_from_majority(self.world, *server))
+                && !(order.prefers_connected && self.topology.is_cut_from_majority(self.world, *server))
         };
         servers.order_by_key(|server| !is_available(server));
-        if roles.is_targeted {
-            let leader =
-                self.find_leader(&Vec::from_iter(servers.iter().copied().filter(is_available))).await;
+        if order.is_targeted {
+            let available: Vec<_> = servers.iter().copied().filter(is_available).collect();
+            let leader = self.find_leader(&available).await;
             servers.order_by_key(|server| Some(*server) != leader);
         }
-        self.rankings.borrow_mut().insert(roles.random, servers.clone());
+        self.rankings.borrow_mut().insert(order.random, servers.clone());
         servers
     }
 
-    /// Returns the candidate that the story names, or else the one that sends most.
+    /// Returns the candidate that the story reports as the leader, or else the one that sends most.
     pub(super) async fn find_leader(&self, candidates: &[NodeId]) -> Option<NodeId> {
         let find = self.shared.borrow().hooks.find_leader.clone();
-        let named = OptionFuture::from(find.map(|find| find())).await.flatten();
-        let named = named.filter(|node| candidates.contains(node));
-        self.leader.set(named.map(|node| ReportedLeader { node, at: self.world.now() }));
-        let leader = named.or_else(|| self.traffic.busiest(candidates));
+        let reported = OptionFuture::from(find.map(|find| find())).await.flatten();
+        let reported = reported.filter(|node| candidates.contains(node));
+        self.leader.set(reported.map(|node| ReportedLeader { node, at: self.world.now() }));
+        let leader = reported.or_else(|| self.traffic.busiest(candidates));
         self.leaders.borrow_mut().extend(leader);
         leader
     }
 
     /// Returns the leader that the story has reported at the current virtual time.
-    pub(super) fn named_leader(&self) -> Option<NodeId> {
+    pub(super) fn reported_leader(&self) -> Option<NodeId> {
         self.leader.get().filter(|leader| leader.at == self.world.now()).map(|leader| leader.node)
     }
 

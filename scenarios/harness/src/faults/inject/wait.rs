@@ -1,4 +1,5 @@
-//! Waits for acknowledged writes and for the events that trigger faults.
+//! Performs a planner's waits for acknowledged writes and for the events that trigger faults. Each wait is also
+//! recorded, as a [`FinishedWait`], so that a run with another seed can wait for a similar moment.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -10,7 +11,7 @@ use futures::channel::oneshot;
 use stormglass_sim::activity::{Action, Event, LogLevel, include_native_nodes, next_event_down_to};
 use stormglass_sim::{CrashPoint, NodeId};
 
-use super::{Injector, PlannerState, before};
+use super::{Injector, TrackState, before};
 use crate::faults::log::{AwaitedEvent, FinishedWait, SkipReason, StormPosition, TOLERANCE};
 use crate::faults::step::{EventPattern, FaultTargets, Wait};
 
@@ -32,11 +33,11 @@ const DATE_WORDS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tu
 
 /// Returns the first 12 words of a log line, skipping numbers and dates, which vary between runs.
 fn constant_words(line: &str) -> impl Iterator<Item = &str> {
-    let varies = |word: &str| word.contains(char::is_numeric) || DATE_WORDS.split(' ').any(|it| it == word);
+    let is_date = |word: &str| DATE_WORDS.split(' ').any(|date| date == word);
+    let varies = move |word: &str| word.contains(char::is_numeric) || is_date(word);
     line.split(|c: char| !c.is_alphanumeric()).filter(move |word| !word.is_empty() && !varies(word)).take(12)
 }
 
-/// What has triggered a fault.
 #[derive(Clone)]
 pub(super) enum FaultTrigger {
     /// This server has begun a sync.
@@ -60,28 +61,28 @@ impl Injector {
     }
 
     /// Performs a wait. If it was for a random event, returns a wait for the chosen event, which replays use instead.
-    pub(super) async fn wait(self: &Rc<Self>, wait: Wait, track: &mut PlannerState) -> Option<Wait> {
+    pub(super) async fn wait(self: &Rc<Self>, wait: Wait, track: &mut TrackState) -> Option<Wait> {
         track.forget_wait();
         track.round = self.world.now();
         // Once a planner has waited for writes, its positions in the storm have a count of writes as well as a time.
-        track.follows_progress |= wait.writes.is_some();
-        let (follows_progress, deadline) = (track.follows_progress, self.now() + wait.timeout);
-        let position = || StormPosition { at: self.now(), writes: follows_progress.then(|| self.writes()) };
+        track.counts_writes |= wait.writes.is_some();
+        let (counts_writes, deadline) = (track.counts_writes, self.now() + wait.timeout);
+        let position = || StormPosition { at: self.now(), writes: counts_writes.then(|| self.writes()) };
         let nodes = self.resolve(&wait.targets, track).await?.targets;
         let (from, goal) = (position(), wait.writes.map(|count| self.writes().saturating_add(count)));
         let limit = async {
             match goal {
                 Some(goal) => self.reach_writes(goal, wait.timeout).await,
-                None => self.until(deadline).await,
+                None => self.sleep_until(deadline).await,
             }
         };
-        track.cause = before(limit, self.next_cause(&wait, nodes, track)).await.flatten();
-        let (to, event) = (position(), track.cause.as_ref().and_then(FaultTrigger::event));
-        let awaited = track.cause.as_ref().and_then(|cause| self.awaited(cause));
+        track.trigger = before(limit, self.next_trigger(&wait, nodes, track)).await.flatten();
+        let (to, event) = (position(), track.trigger.as_ref().and_then(FaultTrigger::event));
+        let awaited = track.trigger.as_ref().and_then(|trigger| self.as_awaited_event(trigger));
         // Choose where a run that repeats this fault will begin to wait.
         let from = match event {
             // An event of a planner that counts writes: where this wait began.
-            Some(_) if follows_progress => from,
+            Some(_) if counts_writes => from,
             // A rare event: a little before it came, in case it comes earlier in that run.
             Some(event) if self.past.borrow().count(event) <= COMMON => {
                 StormPosition { at: to.at.saturating_sub(TOLERANCE), ..to }
@@ -93,19 +94,19 @@ impl Injector {
         };
         // A wait for time alone needs no record, since the fault has its own time.
         track.waited =
-            (follows_progress || awaited.is_some()).then_some(FinishedWait { from, event: awaited, to });
+            (counts_writes || awaited.is_some()).then_some(FinishedWait { from, event: awaited, to });
         match wait.event? {
-            // Only a storm of random faults has an `end`, so this is a log line that a fixed sequence awaits.
-            EventPattern::Text(text) if self.end.is_none() => {
-                track.printer = event.map(|it| it.node);
+            // A fixed sequence has awaited a log line.
+            EventPattern::Text(text) if self.random_storm_length.is_none() => {
+                track.printer = event.map(|event| event.node);
                 if event.is_none() {
                     self.shared.borrow_mut().record.missed.push(SkipReason::Line(text));
                 }
                 None
             }
             EventPattern::Any(_) => {
-                let targets = FaultTargets::at(self.world, event.map(|it| it.node).as_slice());
-                Some(Wait { event: event.map(|it| EventPattern::Like(it.shape)), targets, ..wait })
+                let targets = FaultTargets::at(self.world, event.map(|event| event.node).as_slice());
+                Some(Wait { event: event.map(|event| EventPattern::Like(event.shape)), targets, ..wait })
             }
             _ => None,
         }
@@ -118,7 +119,7 @@ impl Injector {
         while self.writes() < goal {
             let (listener, written) = oneshot::channel();
             self.shared.borrow_mut().progress.next_write = Some(listener);
-            if before(self.until(self.now() + timeout), written).await.is_none() {
+            if before(self.sleep_until(self.now() + timeout), written).await.is_none() {
                 break;
             }
         }
@@ -126,18 +127,15 @@ impl Injector {
     }
 
     /// Awaits the event of `wait` on `nodes`, where an empty list means all. Without an event it never ends.
-    async fn next_cause(
+    async fn next_trigger(
         self: &Rc<Self>,
         wait: &Wait,
         nodes: Vec<NodeId>,
-        track: &mut PlannerState,
+        track: &mut TrackState,
     ) -> Option<FaultTrigger> {
         let Some(pattern) = wait.event.clone() else { return pending().await };
-        let level = if let EventPattern::Text(_) | EventPattern::Line(_) = pattern {
-            LogLevel::Debug
-        } else {
-            LogLevel::Info
-        };
+        let awaits_line = matches!(pattern, EventPattern::Text(_) | EventPattern::Line(_));
+        let level = if awaits_line { LogLevel::Debug } else { LogLevel::Info };
         match pattern {
             EventPattern::Sync => {
                 let node = *nodes.first()?;
@@ -146,7 +144,7 @@ impl Injector {
             }
             // Let a random client send a request now, so that the servers soon exchange messages.
             EventPattern::Send => {
-                self.shared.borrow_mut().progress.prompt_client(wait.targets.roles?.random >> 8)
+                self.shared.borrow_mut().progress.prompt_client(wait.targets.order?.random >> 8)
             }
             // By default only linked processes and executables emit events.
             EventPattern::Text(_) => include_native_nodes(),
@@ -155,19 +153,21 @@ impl Injector {
         let (this, tried) = (self.clone(), RefCell::new(BTreeSet::new()));
         let matches = move |event: &Event| {
             let (past, servers) = (this.past.borrow(), &this.topology.servers);
+            let is_of_target = nodes.is_empty() || nodes.contains(&event.node);
+            // No fault may begin at a change of a spared file, or while the check `progress` waits for the servers.
+            if !is_of_target || past.changes_spared_file(event) || this.is_suspended() {
+                return false;
+            }
             match (&pattern, &event.action) {
-                _ if !nodes.is_empty() && !nodes.contains(&event.node) => false,
-                // No fault may begin at a change of a spared file, or while the check `progress` waits for the servers.
-                _ if past.spares(event) || this.is_stalled() => false,
                 (EventPattern::Text(text), Action::Printed(line)) => line.contains(text),
                 (EventPattern::Line(text), Action::Printed(line)) => {
                     constant_words(line).eq(constant_words(text))
                 }
                 (EventPattern::Send, Action::Sent { to, .. }) => servers.contains(to),
                 // Similar events share a hash, their shape. Each shape gets one chance on each node.
-                (EventPattern::Any(choice), _) => {
+                (EventPattern::Any(odds), _) => {
                     tried.borrow_mut().insert((event.node, event.shape))
-                        && past.chooses(choice, event, servers)
+                        && past.draw_is_trigger(odds, event, servers)
                 }
                 (EventPattern::Like(shape) | EventPattern::Shape(shape), _) => *shape == event.shape,
                 _ => false,
@@ -190,11 +190,11 @@ impl Injector {
     }
 
     /// Returns the server and the pattern by which another run can recognise this trigger.
-    fn awaited(&self, cause: &FaultTrigger) -> Option<AwaitedEvent> {
-        if let FaultTrigger::Sync(node) = cause {
+    fn as_awaited_event(&self, trigger: &FaultTrigger) -> Option<AwaitedEvent> {
+        if let FaultTrigger::Sync(node) = trigger {
             return Some(AwaitedEvent { server: self.index_of(*node)?, like: EventPattern::Sync });
         }
-        let event = cause.event()?;
+        let event = trigger.event()?;
         let like = match &event.action {
             Action::Printed(line) => EventPattern::Line(format!("{line:.MAX_LINE$}")),
             _ => EventPattern::Shape(event.shape),

@@ -1,5 +1,4 @@
-//! Plans the faults at the end of a run: an outage right after the storm, and a restart after the final reads, which
-//! expose data that was not durable.
+//! Plans the faults at the end of a run: an outage right after the storm, and a restart after the final reads.
 
 use std::time::Duration;
 
@@ -19,23 +18,23 @@ pub(crate) struct FinalRestart {
     pub(crate) kind: Kind,
     /// The servers in the order of their restarts, as many at once as `max_down` allows.
     pub(crate) batches: Vec<Vec<NodeId>>,
-    /// The time at which the storm began.
     pub(crate) storm_began: Duration,
 }
 
 impl FinalRestart {
     /// Draws whether the run has a final restart. If so, returns the index of the server that restarts first.
-    pub(crate) fn draw(context: &PlanInputs<'_>, mix: StrategyMix) -> Option<usize> {
-        let servers =
-            Some(context.topology.servers.len() as u64).filter(|it| *it > 0 && context.has_workload)?;
-        let stream = RandomStream::Weather("restart at the end").open(context.world);
+    pub(crate) fn draw(inputs: &PlanInputs<'_>, mix: StrategyMix) -> Option<usize> {
+        let servers = inputs.topology.servers.len() as u64;
+        if servers == 0 || !inputs.has_workload {
+            return None;
+        }
+        let stream = RandomStream::Weather("restart at the end").open(inputs.world);
         stream.rarely_below(Ratio::percent(mix.final_restart), servers).map(|first| first as usize)
     }
 
-    pub(crate) fn new(
-        PlanInputs { world, weather, topology, .. }: &PlanInputs<'_>,
-        first: usize,
-    ) -> Option<FinalRestart> {
+    /// Plans the restart that begins with the server at index `first`. Returns `None` if the story allows no restart.
+    pub(crate) fn new(inputs: &PlanInputs<'_>, first: usize) -> Option<FinalRestart> {
+        let PlanInputs { world, weather, topology, .. } = inputs;
         // Take the harshest kind that the story allows.
         let kind = *weather.allowed(&[Kind::PowerLosses, Kind::Crashes, Kind::Restarts]).first()?;
         let mut servers = topology.servers.clone();
@@ -45,16 +44,17 @@ impl FinalRestart {
     }
 }
 
-/// Plans the crash of `minority_stays_down`, unless `shrink` has removed it.
-pub(crate) fn final_outage(
-    &PlanInputs { world, weather, topology, .. }: &PlanInputs<'_>,
-) -> Option<Box<dyn Planner>> {
+/// Plans the crash of a minority after the storm, if the story has asked for it with `Weather::minority_stays_down`.
+pub(crate) fn final_outage(inputs: &PlanInputs<'_>) -> Option<Box<dyn Planner>> {
+    let PlanInputs { world, weather, topology, .. } = *inputs;
     let lasts = weather.final_outage?;
     let stream = RandomStream::Weather("final outage").open(world);
     // A random order of the servers, with the leader first in half of the seeds.
-    let roles = ServerOrder::new(stream.next_u64(), stream.below(2) == 0);
-    let among = Vec::from_iter(topology.pick_group(stream.next_u64()).into_iter().map(|it| world.name(it)));
-    let targets = FaultTargets::ranks(roles, 0..minority(among.len()));
-    let crash = Fault::new(Kind::Crashes, FaultTargets { among, ..targets }, lasts, 0);
-    happens(world, FaultName::FINAL_OUTAGE).then(|| Box::new(vec![PlanStep::Begin(crash)]) as _)
+    let order = ServerOrder::new(stream.next_u64(), stream.below(2) == 0);
+    let group = topology.pick_group(stream.next_u64());
+    let among = group.iter().map(|server| world.name(*server)).collect();
+    let targets = FaultTargets { among, ..FaultTargets::ranks(order, 0..minority(group.len())) };
+    let crash = Fault::new(Kind::Crashes, targets, lasts, Fault::NO_DETAILS);
+    // `happens` is no random choice, but the switch with which shrinking removes a fault.
+    if happens(world, FaultName::FINAL_OUTAGE) { Some(Box::new(vec![PlanStep::Begin(crash)])) } else { None }
 }

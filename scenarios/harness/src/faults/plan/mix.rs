@@ -24,13 +24,14 @@ pub(super) enum Strategy {
     CatchUp,
 }
 
+/// The strategies in the order of their declaration, which all arrays of this file follow.
 const STRATEGIES: [Strategy; 6] = {
     use Strategy::*;
     [Walk, Episodes, Events, Elections, Rotation, CatchUp]
 };
 const NAMES: [&str; 6] = ["walk", "episodes", "events", "elections", "rotation", "catch-up"];
 
-/// The default weights, in the order of `STRATEGIES`, for three or more replicas with generated operations.
+/// The default weights for three or more replicas with generated operations.
 const WEIGHTS: [u64; 6] = [135, 0, 0, 5, 50, 10];
 /// The default weights for all other stories.
 const OTHER_WEIGHTS: [u64; 6] = [15, 20, 20, 5, 30, 10];
@@ -66,12 +67,13 @@ impl StrategyMix {
         std::array::from_fn(|index| self.weights[index].unwrap_or(WEIGHTS[index]))
     }
 
+    /// Draws a strategy by the weights. `has_quorum_workload` says whether the defaults are `WEIGHTS`.
     pub(super) fn draw(&self, rng: &mut SmallRng, has_quorum_workload: bool) -> Strategy {
         let weights =
-            if !self.is_chosen() && !has_quorum_workload { OTHER_WEIGHTS } else { self.all_weights() };
+            if self.is_chosen() || has_quorum_workload { self.all_weights() } else { OTHER_WEIGHTS };
         let drawn = rng.below(weights.iter().sum());
-        // Take the first strategy at which the running sum of the weights exceeds `drawn`.
-        STRATEGIES[(1..weights.len()).filter(|count| weights[..*count].iter().sum::<u64>() <= drawn).count()]
+        let exceeds_drawn = |last: &usize| weights[..=*last].iter().sum::<u64>() > drawn;
+        STRATEGIES[(0..weights.len()).find(exceeds_drawn).unwrap_or(weights.len() - 1)]
     }
 
     /// Returns whether the user has set any weight.
@@ -79,8 +81,7 @@ impl StrategyMix {
         self.weights != [None; 6]
     }
 
-    /// Returns whether the user has set the weight of a strategy.
-    pub(super) fn names(&self, strategy: Strategy) -> bool {
+    pub(super) fn has_weight_for(&self, strategy: Strategy) -> bool {
         self.weights[strategy as usize].is_some()
     }
 }
@@ -92,20 +93,19 @@ impl FromStr for StrategyMix {
     fn from_str(text: &str) -> Result<Self, String> {
         let (mut mix, text) = (Self::default(), text.replace('_', "-"));
         // Released commands and findings may have `short-ending`, which has no effect.
-        let items =
-            text.split(',').map(str::trim).filter(|it| *it != "mixed" && !it.starts_with("short-ending="));
+        let items = text
+            .split(',')
+            .map(str::trim)
+            .filter(|item| *item != "mixed" && !item.starts_with("short-ending="));
         if items.clone().any(|item| !item.contains('=')) {
             mix.weights.fill(Some(0));
         }
         for item in items {
             let (name, number) =
                 item.split_once('=').unwrap_or((item, if item == FINAL_RESTART { "" } else { "1" }));
-            let up_to = |most| {
-                number
-                    .parse()
-                    .ok()
-                    .filter(|it| *it <= most)
-                    .ok_or(format!("write {name}=N, with N from 0 to {most}"))
+            let up_to = |most| match number.parse() {
+                Ok(value) if value <= most => Ok(value),
+                _ => Err(format!("write {name}=N, with N from 0 to {most}")),
             };
             match NAMES.iter().position(|known| *known == name) {
                 Some(index) => mix.weights[index] = Some(up_to(MAX_WEIGHT)?),
@@ -128,12 +128,16 @@ impl FromStr for StrategyMix {
 
 impl fmt::Display for StrategyMix {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A plain selection of strategies is written without numbers.
         let is_selection = self.weights.iter().all(|weight| matches!(weight, Some(0 | 1)));
-        let mut items =
-            Vec::from_iter(STRATEGIES.into_iter().filter_map(|it| match self.weights[it as usize]? {
-                weight if is_selection => (weight == 1).then(|| it.name().to_owned()),
-                weight => Some(format!("{}={weight}", it.name())),
-            }));
+        let mut items = Vec::new();
+        for (name, weight) in NAMES.into_iter().zip(self.weights) {
+            match weight {
+                Some(1) if is_selection => items.push(name.to_owned()),
+                Some(weight) if !is_selection => items.push(format!("{name}={weight}")),
+                _ => {}
+            }
+        }
         if self.final_restart != Self::default().final_restart {
             items.push(format!("{FINAL_RESTART}={}", self.final_restart));
         }

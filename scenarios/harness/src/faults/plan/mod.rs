@@ -1,4 +1,7 @@
-//! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them.
+//! The planners, which choose the faults of a storm, and the [`StormPlan`] that combines them.
+//!
+//! No fault strategy is best for all bugs, so a campaign mixes them; `strategy.rs` draws that of a seed. Here are the
+//! plans that need no strategy, and the helpers that planners share.
 
 mod administration;
 pub(crate) mod application;
@@ -19,7 +22,7 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
-use self::timeline::Timeline;
+use self::timeline::{TimedFault, Timeline};
 use super::planner::Planner;
 use super::step::{Fault, PlanStep, Script};
 use super::topology::Topology;
@@ -38,7 +41,6 @@ pub(crate) struct PlanInputs<'a> {
     pub(crate) world: World,
     pub(crate) weather: Weather,
     pub(crate) topology: &'a Topology,
-    /// The names of the test's actions.
     pub(crate) actions: &'a [String],
     /// Whether clients perform generated operations.
     pub(crate) has_workload: bool,
@@ -46,12 +48,11 @@ pub(crate) struct PlanInputs<'a> {
     pub(crate) checks_progress: bool,
     /// Whether a server is restarted after a disk error.
     pub(crate) has_operator: bool,
-    /// Whether the seed has drawn a lossy network.
     pub(crate) is_lossy: bool,
 }
 
 impl PlanInputs<'_> {
-    /// Applies the rules of edition 3 to the rates that a planner has drawn.
+    /// Adapts the rates that a planner has drawn to `is_lossy` and `has_operator`.
     fn adapt_rates(&self, rates: &mut FaultRates) {
         if self.is_lossy {
             rates.link = Some(lossy_link());
@@ -61,8 +62,9 @@ impl PlanInputs<'_> {
     }
 }
 
-/// A storm before it begins. Its script has the length and the rates, and gets the planners' steps as they are taken.
+/// A storm before it begins.
 pub(crate) struct StormPlan {
+    /// The record that replays the storm. It has the length and the rates, and the injector adds the steps.
     pub(crate) script: Script,
     pub(crate) planners: Vec<Box<dyn Planner>>,
     /// Why a strategy that the user has chosen does not apply.
@@ -71,20 +73,21 @@ pub(crate) struct StormPlan {
 
 impl StormPlan {
     /// Draws periodic faults or episodes (groups of related faults), for a story without fault strategies.
-    pub(crate) fn without_strategy(context: &PlanInputs<'_>) -> Self {
-        let PlanInputs { world, weather, topology, .. } = context;
+    pub(crate) fn without_strategy(inputs: &PlanInputs<'_>) -> Self {
+        let PlanInputs { world, weather, topology, .. } = inputs;
         let mut drawn = FaultPlan::draw(weather, *world);
-        // `style` is `None` only if shrinking has turned it off. 0 asks for episodes, and 1 keeps disk errors in them.
+        // One of four styles, or `None` if shrinking has turned this decision off.
         let Some(style) = STYLE.open(*world).rarely_below(Ratio::ONE, 4) else {
             return Self::of(drawn, Vec::new());
         };
-        // Some kinds occur only in episodes, and a mild plan is one that may pass without any fault.
-        let needs_episodes = Kind::that(Occurs::Episode).any(|kind| weather.has(kind)) || drawn.is_mild();
-        if needs_episodes || style == 0 && !weather.every_kind {
-            let episodes = episodes::draw(context, drawn.lasts, drawn.lasts);
+        let wants_episodes = style == 0 && !weather.every_kind;
+        let needs_episodes =
+            Kind::that(Occurs::Episode).any(|kind| weather.has(kind)) || drawn.may_have_no_fault();
+        if needs_episodes || wants_episodes {
+            let episodes = episodes::draw(inputs, drawn.lasts, drawn.lasts);
             if !episodes.is_empty() {
-                // Remove the periodic partitions and outages. The argument says whether disk errors stay.
-                drawn.leave_room(topology.servers.len() == 1 || style == 1);
+                let keeps_disk_rates = topology.servers.len() == 1 || style == 1;
+                drawn.make_room_for_episodes(keeps_disk_rates);
                 return Self::of(drawn, vec![Timeline::boxed(episodes)]);
             }
         }
@@ -92,8 +95,9 @@ impl StormPlan {
         Self::of(drawn, Vec::new())
     }
 
+    /// Combines the length, the rates and the periodic faults of `drawn` with further planners.
     fn of(drawn: FaultPlan, mut planners: Vec<Box<dyn Planner>>) -> Self {
-        planners.extend(periodic::of(&drawn));
+        planners.extend(periodic::planners(&drawn));
         let script = Script {
             description: drawn.lines(),
             lasts: drawn.lasts,
@@ -104,8 +108,8 @@ impl StormPlan {
     }
 
     /// Returns the plan of exactly these faults, which ends with the last of them.
-    pub(crate) fn of_timeline(faults: Vec<timeline::TimedFault>) -> Self {
-        let lasts = faults.iter().map(timeline::TimedFault::end).max().unwrap_or_default();
+    pub(crate) fn of_timeline(faults: Vec<TimedFault>) -> Self {
+        let lasts = faults.iter().map(TimedFault::end).max().unwrap_or_default();
         let mut plan = Self::of(FaultPlan::calm(lasts), vec![Timeline::boxed(faults)]);
         plan.script.has_own_length = true;
         plan
@@ -114,7 +118,8 @@ impl StormPlan {
     /// Returns the plan that replays a script, without the faults that the story no longer allows.
     pub(crate) fn of_script(mut script: Script, weather: &Weather) -> Self {
         if !script.has_own_length {
-            script.lasts = script.lasts.min(weather.lasts.1).max(weather.lasts.0);
+            let (shortest, longest) = weather.lasts;
+            script.lasts = script.lasts.min(longest).max(shortest);
         }
         script.rates.restrict(weather);
         let mut planners = Vec::<Box<dyn Planner>>::new();
@@ -133,6 +138,7 @@ struct StormTimes {
     onset: Duration,
     /// The base duration, of which those of the faults are fractions.
     scale: Duration,
+    /// The length of the storm.
     storm: Duration,
 }
 
@@ -144,14 +150,13 @@ impl StormTimes {
 }
 
 impl Fault {
-    /// Draws the shape of a partition. `partial` is the percentage that cut only one direction or some of the links.
-    fn with_drawn_cut(mut self, rng: &mut SmallRng, partial: u64) -> Fault {
+    /// Draws the shape, if this is a partition. `partial_percent` of them cut only one direction or some of the links.
+    fn with_drawn_shape(mut self, rng: &mut SmallRng, partial_percent: u64) -> Fault {
+        use PartitionShape::{Bridge, OneWay};
         if self.kind == Kind::Partitions {
             self.divides_clients = rng.percent(DIVIDES_CLIENTS);
-            if rng.percent(partial) {
-                self.shape = rng
-                    .pick(&[PartitionShape::OneWay, PartitionShape::OneWay, PartitionShape::Bridge])
-                    .unwrap_or_default();
+            if rng.percent(partial_percent) {
+                self.shape = rng.pick(&[OneWay, OneWay, Bridge]).unwrap_or_default();
             }
         }
         self
@@ -160,7 +165,12 @@ impl Fault {
 
 /// Picks a kind of fault that the story allows, usually from `preferred`. Repeating a kind there makes it more likely.
 fn pick_kind(weather: &Weather, rng: &mut SmallRng, preferred: &[Kind]) -> Option<Kind> {
-    let is_single = |kind: &Kind| kind.can_strike() && !matches!(kind, Kind::Upgrades | Kind::Membership);
-    let any = rng.pick(&weather.allowed(&Vec::from_iter(Kind::all().filter(is_single))));
+    let any = rng.pick(&weather.allowed(&single_kinds()));
     if rng.percent(10) { any } else { rng.pick(&weather.allowed(preferred)).or(any) }
+}
+
+/// Returns the kinds that can strike once at any moment. Upgrades and changes of members are planned separately.
+fn single_kinds() -> Vec<Kind> {
+    let is_single = |kind: &Kind| kind.can_strike() && !matches!(kind, Kind::Upgrades | Kind::Membership);
+    Kind::all().filter(is_single).collect()
 }

@@ -10,18 +10,20 @@ use crate::faults::step::{Fault, FaultOrigin, FaultTargets, PlanStep};
 use crate::support::RandomStream;
 use crate::weather::{ClockFaults, FaultPlan, Kind, PartitionShape, PeriodicFault, Setting, about};
 
+/// The label by which a step ends the planner's fault, of which only one is active at a time.
+const LABEL: usize = 0;
+
+/// The planner of one kind, which alternates between a pause and a fault.
 struct PeriodicPlanner {
     periodic: PeriodicFault,
     shapes: Vec<PartitionShape>,
     clocks: Option<ClockFaults>,
-    /// Whether the latest step was the pause before a fault. Pauses and faults alternate.
+    /// Whether the latest step was the pause, so that a fault is due.
     is_due: bool,
 }
 
-pub(super) fn of(plan: &FaultPlan) -> impl Iterator<Item = Box<dyn Planner>> {
-    let periodic_faults =
-        plan.periodic_faults.iter().copied().chain(plan.clocks.map(|clocks| clocks.periodic));
-    periodic_faults.map(|periodic| {
+pub(super) fn planners(plan: &FaultPlan) -> impl Iterator<Item = Box<dyn Planner>> {
+    plan.all_periodic().map(|periodic| {
         let shapes = plan.shapes.clone();
         Box::new(PeriodicPlanner { periodic, shapes, clocks: plan.clocks, is_due: false }) as _
     })
@@ -37,20 +39,14 @@ impl Planner for PeriodicPlanner {
         if self.is_due {
             return Some(vec![PlanStep::Sleep(about(stream, self.periodic.every))]);
         }
-        Some(match self.draw(view, stream) {
-            None => Vec::new(),
-            // A change of a clock needs no end, unless it is a freeze.
-            Some(fault)
-                if fault.setting.is_some_and(|setting| setting != Setting::Clock(ClockFault::Freeze)) =>
-            {
-                vec![PlanStep::Begin(fault)]
-            }
-            Some(fault) => {
-                let lasts = about(stream, self.periodic.lasts);
-                let fault = Fault { lasts, label: Some(0), ..fault };
-                vec![PlanStep::Begin(fault), PlanStep::Sleep(lasts), PlanStep::End(0)]
-            }
-        })
+        let Some(fault) = self.draw(view, stream) else { return Some(Vec::new()) };
+        // A change of a clock needs no end, unless it is a freeze.
+        if fault.setting.is_some_and(|setting| setting != Setting::Clock(ClockFault::Freeze)) {
+            return Some(vec![PlanStep::Begin(fault)]);
+        }
+        let lasts = about(stream, self.periodic.lasts);
+        let fault = Fault { lasts, label: Some(LABEL), ..fault };
+        Some(vec![PlanStep::Begin(fault), PlanStep::Sleep(lasts), PlanStep::End(LABEL)])
     }
 
     fn is_periodic(&self) -> bool {
@@ -59,11 +55,12 @@ impl Planner for PeriodicPlanner {
 }
 
 impl PeriodicPlanner {
+    /// Draws the target and the details of the next fault, but not its duration. Returns `None` to skip it.
     fn draw(&self, view: &StormView<'_>, stream: Stream) -> Option<Fault> {
         let (world, kind, mut nodes) = (view.world, self.periodic.kind, view.topology.nodes());
         let fault_of = |node| Fault {
             origin: FaultOrigin::Periodic,
-            ..Fault::new(kind, FaultTargets::at(world, &[node]), Duration::ZERO, 0)
+            ..Fault::new(kind, FaultTargets::at(world, &[node]), Duration::ZERO, Fault::NO_DETAILS)
         };
         match kind {
             Kind::Partitions => {

@@ -10,11 +10,10 @@ use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 
 use super::StormPlan;
-use crate::faults::log::{AppliedFault, FinishedWait, StormPosition, TOLERANCE};
+use crate::faults::log::{AppliedFault, AwaitedEvent, FinishedWait, StormPosition, TOLERANCE};
 use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{EventPattern, Fault, FaultTargets, PlanStep, Wait};
 
-/// A change of the times of faults.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct TimeStretch {
     /// Multiplies their durations and the times between them.
@@ -25,15 +24,12 @@ pub(crate) struct TimeStretch {
 
 /// Spreads the faults over a longer time. The storm keeps its length, since the story promises nothing about longer
 /// ones, so faults that no longer fit may be dropped.
-pub(crate) fn stretch(
-    faults: &mut Vec<AppliedFault>,
-    TimeStretch { factor, per_mille }: TimeStretch,
-    storm: Duration,
-) {
-    let share = per_mille.min(1000) as f64 / 1000.0;
-    let first = faults.iter().map(|it| it.at).min().unwrap_or_default();
-    let last = faults.iter().map(|it| it.at).max().unwrap_or_default();
-    let span = faults.iter().map(|it| it.end.saturating_sub(first)).max().unwrap_or_default() * factor;
+pub(crate) fn stretch(faults: &mut Vec<AppliedFault>, change: TimeStretch, storm: Duration) {
+    let factor = change.factor;
+    let share = change.per_mille.min(1000) as f64 / 1000.0;
+    let first = faults.iter().map(|fault| fault.at).min().unwrap_or_default();
+    let last = faults.iter().map(|fault| fault.at).max().unwrap_or_default();
+    let span = faults.iter().map(|fault| fault.end.saturating_sub(first)).max().unwrap_or_default() * factor;
     // The clients need some time to write before the first fault.
     let lead = first.min(storm.saturating_sub(span).max(storm / 10)).mul_f64(1.0 - share * share / 5.0);
     // If the stretched faults outlast the storm, this much is cut from their beginning.
@@ -50,23 +46,24 @@ pub(crate) fn stretch(
             };
         }
     }
-    faults.retain(|it| skipped.is_zero() || it.end > lead);
+    faults.retain(|fault| skipped.is_zero() || fault.end > lead);
 }
 
-/// One stage in repeating a fault, at its recorded time. `fault` is an index into `RepeatPlanner::faults`.
+/// One entry of the planner's agenda, at its recorded time. `fault` is an index into `RepeatPlanner::faults`.
 struct TimedPart {
     at: Duration,
     fault: usize,
     part: FaultPart,
 }
 
+/// A stage in repeating a fault. A *position* is a time of the storm, and perhaps a number of acknowledged writes.
 enum FaultPart {
-    /// Waits for the time or the number of writes at which a recorded wait or fault began.
+    /// Waits for the position at which a recorded wait or fault began.
     Approach(StormPosition),
     /// Maps the recorded leader to the leader of this run.
-    Align,
+    MapLeader,
     Await(FinishedWait),
-    /// Notes that this position of the recorded run has been reached.
+    /// Notes that this position of the recorded run has been reached. Later times count from it.
     Anchor(StormPosition),
     Begin,
     End,
@@ -75,7 +72,7 @@ enum FaultPart {
 #[derive(Default)]
 struct RepeatPlanner {
     faults: Vec<AppliedFault>,
-    entries: VecDeque<TimedPart>,
+    agenda: VecDeque<TimedPart>,
     /// The server of this run for each recorded index.
     servers: Vec<NodeId>,
     /// The indices of the servers that faults have already targeted.
@@ -91,117 +88,115 @@ impl StormPlan {
     /// Replaces the faults of the strategy with those that another run had.
     pub(crate) fn repeat(&mut self, mut faults: Vec<AppliedFault>, servers: &[NodeId]) {
         // A storm with random crash points causes such crashes by itself.
-        faults.retain(|it| !it.is_at_crash_point || self.script.rates.crash_points.is_empty());
-        let (mut waits, mut others) = (Vec::<TimedPart>::new(), Vec::new());
-        for (fault, AppliedFault { after, at, until, end, .. }) in faults.iter().enumerate() {
-            for wait in after.iter().chain(until) {
-                // Several faults may share one wait, which must be repeated only once.
-                waits.retain(|entry| entry.at != wait.to.at);
-                let parts = [
-                    FaultPart::Approach(wait.from),
-                    FaultPart::Align,
-                    FaultPart::Await(wait.clone()),
-                    FaultPart::Anchor(wait.to),
-                ];
-                waits.extend(parts.map(|part| TimedPart { at: wait.to.at, fault, part }));
-            }
-            let position = StormPosition { at: *at, writes: None };
-            let parts = [FaultPart::Approach(position), FaultPart::Align, FaultPart::Begin];
-            others.extend(parts.map(|part| TimedPart { at: *at, fault, part }));
-            others.push(TimedPart { at: *end.max(at), fault, part: FaultPart::End });
-        }
-        waits.extend(others);
-        waits.order_by_key(|entry| entry.at);
-        self.planners.retain(|planner| planner.is_periodic());
-        self.planners.push(Box::new(RepeatPlanner {
-            faults,
-            entries: waits.into(),
-            servers: servers.to_vec(),
-            ..RepeatPlanner::default()
-        }));
+        faults.retain(|fault| !fault.is_at_crash_point || self.script.rates.crash_points.is_empty());
+        let agenda = agenda(&faults);
+        let planner = RepeatPlanner { faults, agenda, servers: servers.to_vec(), ..RepeatPlanner::default() };
+        self.planners.retain(|other| other.is_periodic());
+        self.planners.push(Box::new(planner));
     }
+}
+
+/// Splits the faults into their stages, in the order of their times. At equal times the waits come first.
+fn agenda(faults: &[AppliedFault]) -> VecDeque<TimedPart> {
+    use FaultPart::*;
+    let mut waits = Vec::<TimedPart>::new();
+    let mut others = Vec::new();
+    for (fault, AppliedFault { after, at, until, end, .. }) in faults.iter().enumerate() {
+        for wait in after.iter().chain(until) {
+            // Several faults may share one wait, which must be repeated only once.
+            waits.retain(|entry| entry.at != wait.to.at);
+            let parts = [Approach(wait.from), MapLeader, Await(wait.clone()), Anchor(wait.to)];
+            waits.extend(parts.map(|part| TimedPart { at: wait.to.at, fault, part }));
+        }
+        let parts = [Approach(StormPosition { at: *at, writes: None }), MapLeader, Begin];
+        others.extend(parts.map(|part| TimedPart { at: *at, fault, part }));
+        others.push(TimedPart { at: *end.max(at), fault, part: End });
+    }
+    waits.extend(others);
+    waits.order_by_key(|entry| entry.at);
+    waits.into()
 }
 
 impl Planner for RepeatPlanner {
     fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>> {
-        let TimedPart { at, fault: index, part } = self.entries.pop_front()?;
+        let TimedPart { at, fault: index, part } = self.agenda.pop_front()?;
         let fault = self.faults[index].clone();
-        let time_of = |at: Duration| self.actual.at + at.saturating_sub(self.recorded.at);
-        let time_until = |at| time_of(at).saturating_sub(view.now);
-        let nodes =
-            |all: &[usize]| Vec::from_iter(all.iter().filter_map(|at| self.servers.get(*at).copied()));
         let mut steps = Vec::new();
         match part {
             FaultPart::Approach(position) => {
-                let count = |position: StormPosition| position.writes.unwrap_or_default();
-                // Wait for the missing writes, or else for the time. Unlike `Until`, `Sleep` keeps the latest event as
-                // the fault's trigger.
-                steps.push(match count(position).saturating_sub(count(self.recorded)) {
-                    0 if fault.after.is_some() => PlanStep::Sleep(time_until(position.at)),
-                    0 => PlanStep::Until(time_of(position.at)),
-                    more => {
-                        let writes =
-                            Some(count(self.actual).saturating_add(more).saturating_sub(view.writes));
-                        PlanStep::Wait(Wait {
-                            writes,
-                            timeout: (view.now + view.left) / 5,
-                            ..Wait::default()
-                        })
-                    }
-                });
-                steps.extend(
-                    (fault.is_leader_named && !self.episodes.contains(&fault.episode))
-                        .then_some(PlanStep::FindLeader),
-                );
+                steps.push(self.approach(position, &fault, view));
+                if fault.is_leader_named && !self.episodes.contains(&fault.episode) {
+                    steps.push(PlanStep::FindLeader);
+                }
             }
-            FaultPart::Align => self.align(&fault, view),
-            FaultPart::Await(FinishedWait { from, event: Some(awaited), to }) => {
-                steps.push(PlanStep::Wait(Wait {
-                    writes: None,
-                    targets: FaultTargets::at(view.world, &nodes(&[awaited.server])),
-                    event: Some(if let EventPattern::Shape(shape) = awaited.like {
-                        EventPattern::Like(shape)
-                    } else {
-                        awaited.like
-                    }),
-                    timeout: to.at.saturating_sub(from.at) + TOLERANCE,
-                }))
-            }
-            // The wait was only for writes, which `Approach` has awaited.
-            FaultPart::Await(FinishedWait { from, to, .. }) if from.writes.is_some() && from == to => {}
-            FaultPart::Await(FinishedWait { from, to, .. }) => {
-                let timeout = time_until(to.at).min(to.at.saturating_sub(from.at));
-                steps.push(PlanStep::Wait(Wait { timeout, ..Wait::default() }));
-            }
+            FaultPart::MapLeader => self.map_leader(&fault, view),
+            FaultPart::Await(wait) => steps.extend(self.repeat_wait(wait, view).map(PlanStep::Wait)),
             FaultPart::Anchor(position) => {
                 self.recorded = position;
                 self.actual = StormPosition { at: view.now, writes: Some(view.writes) };
             }
             FaultPart::Begin => {
                 let AppliedFault { kind, shape, divides_clients, command, .. } = fault;
-                let among = nodes(&fault.ranking).into_iter().map(|node| view.world.name(node)).collect();
-                let targets = FaultTargets { among, ..FaultTargets::at(view.world, &nodes(&fault.targets)) };
-                let plain = Fault::new(kind, targets, time_until(fault.end), fault.random);
-                steps.push(PlanStep::Begin(Fault {
-                    label: Some(index),
-                    shape,
-                    divides_clients,
-                    command,
-                    ..plain
-                }));
+                let (ranking, targets) = (self.nodes(&fault.ranking), self.nodes(&fault.targets));
+                let among = ranking.into_iter().map(|node| view.world.name(node)).collect();
+                let targets = FaultTargets { among, ..FaultTargets::at(view.world, &targets) };
+                let plain = Fault::new(kind, targets, self.time_until(fault.end, view), fault.random);
+                let repeated = Fault { label: Some(index), shape, divides_clients, command, ..plain };
+                steps.push(PlanStep::Begin(repeated));
             }
-            FaultPart::End => steps = vec![PlanStep::Sleep(time_until(at)), PlanStep::End(index)],
+            FaultPart::End => steps = vec![PlanStep::Sleep(self.time_until(at, view)), PlanStep::End(index)],
         }
         Some(steps)
     }
 }
 
 impl RepeatPlanner {
+    /// Translates a time of the recorded run into one of this run.
+    fn time_of(&self, recorded: Duration) -> Duration {
+        self.actual.at + recorded.saturating_sub(self.recorded.at)
+    }
+
+    fn time_until(&self, recorded: Duration, view: &StormView<'_>) -> Duration {
+        self.time_of(recorded).saturating_sub(view.now)
+    }
+
+    fn nodes(&self, recorded: &[usize]) -> Vec<NodeId> {
+        recorded.iter().filter_map(|index| self.servers.get(*index).copied()).collect()
+    }
+
+    /// Returns the step that waits for the writes that are missing until `position`, or else for its time.
+    fn approach(&self, position: StormPosition, fault: &AppliedFault, view: &StormView<'_>) -> PlanStep {
+        let writes_at = |position: StormPosition| position.writes.unwrap_or_default();
+        let further = writes_at(position).saturating_sub(writes_at(self.recorded));
+        if further > 0 {
+            let missing = writes_at(self.actual).saturating_add(further).saturating_sub(view.writes);
+            PlanStep::Wait(Wait { writes: Some(missing), ..Wait::for_time((view.now + view.left) / 5) })
+        } else if fault.after.is_some() {
+            // Unlike `Until`, `Sleep` keeps the latest event as the fault's trigger.
+            PlanStep::Sleep(self.time_until(position.at, view))
+        } else {
+            PlanStep::Until(self.time_of(position.at))
+        }
+    }
+
+    /// Returns `None` if the recorded wait was only for writes, which `approach` has awaited.
+    fn repeat_wait(&self, recorded: FinishedWait, view: &StormView<'_>) -> Option<Wait> {
+        let FinishedWait { from, event, to } = recorded;
+        let took = to.at.saturating_sub(from.at);
+        if let Some(AwaitedEvent { server, like }) = event {
+            let like = if let EventPattern::Shape(shape) = like { EventPattern::Like(shape) } else { like };
+            let targets = FaultTargets::at(view.world, &self.nodes(&[server]));
+            return Some(Wait::for_event(like, targets, took + TOLERANCE));
+        }
+        let is_only_for_writes = from.writes.is_some() && from == to;
+        (!is_only_for_writes).then(|| Wait::for_time(self.time_until(to.at, view).min(took)))
+    }
+
     /// Maps the recorded leader to the current one, at the first fault of an episode. A server that already had
     /// a fault is not remapped, since the failure may depend on its state, unless the fault targets the leader.
-    fn align(&mut self, fault: &AppliedFault, view: &StormView<'_>) {
+    fn map_leader(&mut self, fault: &AppliedFault, view: &StormView<'_>) {
         if self.episodes.insert(fault.episode)
-            && let Some(recorded) = fault.leader.filter(|it| *it < self.servers.len())
+            && let Some(recorded) = fault.leader.filter(|index| *index < self.servers.len())
             && let Some(leader) = view.leader(&view.topology.possible_leaders(view.world))
             && let Some(present) = self.servers.iter().position(|server| *server == leader)
             && view.topology.are_replicas(self.servers[recorded], leader)

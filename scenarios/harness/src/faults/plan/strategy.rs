@@ -6,7 +6,8 @@ use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 
-use super::mix::{Strategy, StrategyMix};
+use super::mix::Strategy::{self, CatchUp, Elections, Episodes, Events, Rotation, Walk};
+use super::mix::StrategyMix;
 use super::timeline::{TimedFault, Timeline};
 use super::walk::WalkPlanner;
 use super::{LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, rotation};
@@ -21,70 +22,79 @@ const LONG_STORM: Duration = Duration::from_secs(40);
 const MAX_REPEATS: u32 = 50;
 
 impl StormPlan {
-    pub(crate) fn with_strategy(context: &PlanInputs<'_>, mix: StrategyMix) -> Self {
-        let rng = &mut SmallRng(RandomStream::Weather("strategy").open(context.world).next_u64());
-        let wanted = mix.draw(rng, context.has_workload && !context.topology.quorum_groups().is_empty());
-        let obstacle = obstacle(wanted, context);
-        let strategy = if obstacle.is_some() { Strategy::Events } else { wanted };
-        let mut context = *context;
-        if matches!(strategy, Strategy::Events | Strategy::Rotation | Strategy::Elections) && rng.percent(30)
-        {
-            context.weather = without_restarts(context.weather);
+    /// Draws a storm: its strategy, its length, the faults that occur at a rate, and then the planners.
+    pub(crate) fn with_strategy(inputs: &PlanInputs<'_>, mix: StrategyMix) -> Self {
+        let rng = &mut SmallRng(RandomStream::Weather("strategy").open(inputs.world).next_u64());
+        let wanted = mix.draw(rng, inputs.has_workload && !inputs.topology.quorum_groups().is_empty());
+        let unmet_need = unmet_need(wanted, inputs);
+        let strategy = if unmet_need.is_some() { Events } else { wanted };
+        let mut inputs = *inputs;
+        if matches!(strategy, Events | Rotation | Elections) && rng.percent(30) {
+            inputs.weather = without_restarts(inputs.weather);
         }
-        let mut drawn = FaultPlan::draw(&context.weather, context.world);
-        let scale = draw_scale(&context, drawn.lasts, rng);
+        let mut drawn = FaultPlan::draw(&inputs.weather, inputs.world);
+        let scale = draw_scale(&inputs, drawn.lasts, rng);
         // Every strategy draws episodes (groups of related faults), but most keep only a few rare kinds from them.
-        let mut timed = episodes::draw(&context, drawn.lasts, scale);
-        let times =
-            StormTimes { onset: timed.first().map_or(scale / 10, |it| it.at), scale, storm: drawn.lasts };
-        draw_rates(&mut drawn, &context, strategy, &timed, rng);
-        context.adapt_rates(&mut drawn.rates);
+        let episodes = episodes::draw(&inputs, drawn.lasts, scale);
+        let onset = episodes.first().map_or(scale / 10, |first| first.at);
+        let times = StormTimes { onset, scale, storm: drawn.lasts };
+        draw_rates(&mut drawn, &inputs, strategy, &episodes, rng);
+        inputs.adapt_rates(&mut drawn.rates);
 
-        let mut planners = Vec::<Box<dyn Planner>>::new();
-        let mut wants_reads = false;
-        if !matches!(strategy, Strategy::Episodes | Strategy::Events) {
-            timed.retain(|it| is_rare_elsewhere(it.fault.kind));
-        }
-        match strategy {
-            Strategy::Episodes => {}
-            Strategy::Events => planners = events::draw(&context, times, rng),
-            Strategy::Rotation => {
-                let turns = rotation::draw(&context, times, rng);
-                // A resumed leader may give stale answers. Reads reveal these, unless a restart clears its memory.
-                wants_reads = turns.iter().any(|it| it.fault.kind == Kind::Pauses)
-                    && !turns.iter().any(|it| it.fault.kind.restarts());
-                if !wants_reads {
-                    planners = events::draw(&context, times, rng);
-                }
-                timed.extend(turns);
-            }
-            Strategy::Walk | Strategy::CatchUp | Strategy::Elections => {
-                planners.push(Box::new(WalkPlanner::draw(&context, strategy, times, rng)));
-            }
-        }
-        // Faults at planned times end before the storm does, so that event-triggered faults can strike the recovery.
-        let healed = times.storm - scale / 11;
-        for it in timed.iter_mut().filter(|it| it.at < healed && strategy != Strategy::Episodes) {
-            it.fault.lasts = it.fault.lasts.min(healed - it.at);
-        }
-        planners.insert(0, Timeline::boxed(timed));
-        planners.extend(administration::draw(&context, times, rng));
+        let (planners, wants_reads) = draw_planners(&inputs, strategy, times, episodes, rng);
         let mut plan = Self::of(drawn, planners);
         plan.script.strategies.push(strategy.name().into());
         plan.script.wants_reads = wants_reads;
-        plan.remark = obstacle.filter(|_| mix.names(wanted)).map(|need| {
-            format!("the strategy `{}` needs {need}, so its seeds got `{}`", wanted.name(), strategy.name())
-        });
+        if mix.has_weight_for(wanted) {
+            let (wanted, got) = (wanted.name(), strategy.name());
+            let remark = |need| format!("the strategy `{wanted}` needs {need}, so its seeds got `{got}`");
+            plan.remark = unmet_need.map(remark);
+        }
         plan
     }
 }
 
-/// Returns what the story lacks for a strategy.
-fn obstacle(
+/// Draws the planners of a strategy, given the episodes as `timed`. Also returns whether clients should mostly read.
+fn draw_planners(
+    inputs: &PlanInputs<'_>,
     strategy: Strategy,
-    PlanInputs { weather, topology, .. }: &PlanInputs<'_>,
-) -> Option<&'static str> {
-    use Strategy::*;
+    times: StormTimes,
+    mut timed: Vec<TimedFault>,
+    rng: &mut SmallRng,
+) -> (Vec<Box<dyn Planner>>, bool) {
+    let mut planners = Vec::<Box<dyn Planner>>::new();
+    let mut wants_reads = false;
+    if !matches!(strategy, Episodes | Events) {
+        timed.retain(|strike| is_rare_elsewhere(strike.fault.kind));
+    }
+    match strategy {
+        Episodes => {}
+        Events => planners = events::draw(inputs, times, rng),
+        Rotation => {
+            let turns = rotation::draw(inputs, times, rng);
+            // A resumed leader may give stale answers. Reads reveal these, unless a restart clears its memory.
+            wants_reads = turns.iter().any(|strike| strike.fault.kind == Kind::Pauses)
+                && !turns.iter().any(|strike| strike.fault.kind.restarts());
+            if !wants_reads {
+                planners = events::draw(inputs, times, rng);
+            }
+            timed.extend(turns);
+        }
+        Walk | CatchUp | Elections => planners.push(WalkPlanner::draw(inputs, strategy, times, rng)),
+    }
+    // Faults at planned times end before the storm does, so that event-triggered faults can strike the recovery.
+    let healed = times.storm - times.scale / 11;
+    for strike in timed.iter_mut().filter(|strike| strike.at < healed && strategy != Episodes) {
+        strike.fault.lasts = strike.fault.lasts.min(healed - strike.at);
+    }
+    planners.insert(0, Timeline::boxed(timed));
+    planners.extend(administration::draw(inputs, times, rng));
+    (planners, wants_reads)
+}
+
+/// Returns what the story lacks for a strategy.
+fn unmet_need(strategy: Strategy, inputs: &PlanInputs<'_>) -> Option<&'static str> {
+    let PlanInputs { weather, topology, .. } = inputs;
     let servers = topology.servers.len();
     match strategy {
         Episodes | Events => None,
@@ -111,49 +121,51 @@ fn without_restarts(weather: Weather) -> Weather {
     if weather.every_kind || weather.allowed(&[Kind::Partitions, Kind::Pauses]).is_empty() {
         return weather;
     }
-    let restarts = |it: &Kind| it.is_outage() && !matches!(it, Kind::Pauses | Kind::Upgrades);
+    let restarts = |kind: &Kind| kind.is_outage() && !matches!(kind, Kind::Pauses | Kind::Upgrades);
     Kind::all().filter(restarts).fold(weather.without(Kind::CrashPoints), Weather::without)
 }
 
 /// Draws the base duration, of which the durations of faults are fractions.
-fn draw_scale(context: &PlanInputs<'_>, storm: Duration, rng: &mut SmallRng) -> Duration {
-    if storm <= LONG_STORM || !context.weather.may_outlast_clients && rng.percent(25) {
+fn draw_scale(inputs: &PlanInputs<'_>, storm: Duration, rng: &mut SmallRng) -> Duration {
+    if storm <= LONG_STORM || !inputs.weather.may_outlast_clients && rng.percent(25) {
         return storm;
     }
     let least = (LONG_STORM / 2).max(storm / MAX_REPEATS);
-    let most = if context.weather.may_outlast_clients && rng.percent(80) { LONG_STORM } else { storm };
-    draw_duration(RandomStream::Weather("scale").open(context.world), least, most)
+    let most = if inputs.weather.may_outlast_clients && rng.percent(80) { LONG_STORM } else { storm };
+    draw_duration(RandomStream::Weather("scale").open(inputs.world), least, most)
 }
 
 /// Decides which faults of single messages, blocks and clocks accompany a strategy.
 fn draw_rates(
     drawn: &mut FaultPlan,
-    context: &PlanInputs<'_>,
+    inputs: &PlanInputs<'_>,
     strategy: Strategy,
     episodes: &[TimedFault],
     rng: &mut SmallRng,
 ) {
-    let PlanInputs { world, weather, topology, .. } = context;
+    let PlanInputs { world, weather, topology, .. } = inputs;
     if episodes.is_empty() {
         drawn.ensure_fault(weather, *world);
     } else {
-        // Remove the periodic partitions and outages. The argument says whether disk errors stay.
-        drawn.leave_room(topology.servers.len() == 1 || rng.percent(25));
+        let keeps_disk_rates = topology.servers.len() == 1 || rng.percent(25);
+        drawn.make_room_for_episodes(keeps_disk_rates);
     }
     let rates = &mut drawn.rates;
-    if strategy != Strategy::Episodes && !episodes.is_empty() {
+    if strategy != Episodes && !episodes.is_empty() {
         // Faults at a rate slow the cluster down, which leaves few writes and events to wait for.
         rates.crash_points.clear();
-        if rng.percent(if strategy == Strategy::Walk { 85 } else { 70 }) {
+        if rng.percent(if strategy == Walk { 85 } else { 70 }) {
             rates.link = None;
         }
         if rng.percent(70) {
             rates.disks.clear();
-            drawn.clocks.take_if(|_| !weather.every_kind);
+            if !weather.every_kind {
+                drawn.clocks = None;
+            }
         }
     }
     let has_points = weather.has(Kind::CrashPoints);
-    if (strategy == Strategy::Episodes || strategy == Strategy::Events && has_points)
+    if (strategy == Episodes || strategy == Events && has_points)
         && let Some(crashes) = draw_rare_crashes(weather, episodes, drawn.lasts, rng)
     {
         rates.crash_points.retain(|other| other.point != crashes.point);
@@ -161,21 +173,22 @@ fn draw_rates(
     }
     // TCP discards copies, and one late segment stops its whole connection.
     let uses_tcp = topology.servers.iter().any(|server| world.has_ever_listened(*server));
-    if weather.has(Kind::Links) && !context.checks_progress && rng.percent(if uses_tcp { 4 } else { 40 }) {
-        let (fast, late) = (Duration::from_millis(1), rng.divide_by_up_to(LATE, 8));
-        let slow_share = Ratio::percent(if uses_tcp { 1 } else { 2 << rng.below(4) });
-        let latency = Latency::TwoHumped { fast: (fast, 5 * fast), slow: (late / 20, late), slow_share };
-        rates.link = Some(LinkConfig {
-            latency,
-            duplicate: Ratio::percent(6 << rng.below(4)),
-            ..LinkConfig::default()
-        });
+    if weather.has(Kind::Links) && !inputs.checks_progress && rng.percent(if uses_tcp { 4 } else { 40 }) {
+        rates.link = Some(draw_late_messages(uses_tcp, rng));
     }
 }
 
-/// Decides whether this seed crashes servers after unusual syncs, such as that of a snapshot. In half of these seeds
-/// the crashes start when the longest fault ends, to hit the affected server while it recovers; otherwise at a random
-/// time.
+/// Draws links on which a few messages come up to seconds late, and some arrive twice.
+fn draw_late_messages(uses_tcp: bool, rng: &mut SmallRng) -> LinkConfig {
+    let fast = (Duration::from_millis(1), Duration::from_millis(5));
+    let late = rng.divide_by_up_to(LATE, 8);
+    let slow_share = Ratio::percent(if uses_tcp { 1 } else { 2 << rng.below(4) });
+    let latency = Latency::TwoHumped { fast, slow: (late / 20, late), slow_share };
+    LinkConfig { latency, duplicate: Ratio::percent(6 << rng.below(4)), ..LinkConfig::default() }
+}
+
+/// Decides whether this seed crashes servers after unusual syncs, such as that of a snapshot. Half of these seeds start
+/// when the longest fault ends, to hit its server while it recovers, and the others at a random time.
 fn draw_rare_crashes(
     weather: &Weather,
     episodes: &[TimedFault],
@@ -185,13 +198,16 @@ fn draw_rare_crashes(
     let [points, crashes, power] =
         [Kind::CrashPoints, Kind::Crashes, Kind::PowerLosses].map(|kind| weather.has(kind));
     let exists = (points || crashes || power) && rng.percent(if points { 75 } else { 30 });
-    let longest = episodes.iter().filter(|it| it.end() < storm).max_by_key(|it| it.fault.lasts);
+    let longest = episodes.iter().filter(|one| one.end() < storm).max_by_key(|one| one.fault.lasts);
     let any_time = storm / 100 * (5 + rng.below(55) as u32);
     exists.then(|| PointCrashes {
         point: CrashPoint::Synced,
         per_million: 200_000 + rng.below(350_000),
         lasts: rng.divide_by_up_to(Duration::from_millis(200), 32),
         power: power && (!points && !crashes || rng.percent(50)),
-        prefers_rare_from: Some(longest.filter(|_| rng.percent(50)).map_or(any_time, TimedFault::end)),
+        prefers_rare_from: match longest {
+            Some(longest) if rng.percent(50) => Some(longest.end()),
+            _ => Some(any_time),
+        },
     })
 }

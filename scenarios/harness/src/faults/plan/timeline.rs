@@ -35,14 +35,15 @@ impl TimedFault {
         Self { at, fault, awaits: None, delay: Duration::ZERO }
     }
 
-    pub(super) fn awaiting(self, awaits: Option<EventPattern>) -> Self {
+    pub(super) fn awaiting(self, event: EventPattern) -> Self {
         // Four in five faults give the server time to finish a broadcast. The rest interrupt it.
-        let is_patient = awaits == Some(EventPattern::Send) && !self.fault.random.is_multiple_of(5);
-        Self { awaits, delay: Duration::from_micros(if is_patient { 300 } else { 0 }), ..self }
+        let is_patient = event == EventPattern::Send && !self.fault.random.is_multiple_of(5);
+        Self { awaits: Some(event), delay: Duration::from_micros(if is_patient { 300 } else { 0 }), ..self }
     }
 
     /// Converts a fault that the story has listed.
     pub(crate) fn fixed(world: World, strike: Strike) -> Self {
+        use Kind::*;
         let Strike { kind, at, lasts, targets, others, command, line, delay, shape, variant, setting } =
             strike;
         let selector = |target| match target {
@@ -55,30 +56,24 @@ impl TimedFault {
         let [targets, others] = [targets, others].map(|all| all.into_iter().map(selector).collect());
         let drawn = RandomStream::Weather("details").open(world).next_u64();
         // Unless the story names a variant, these kinds get the simplest, such as a disk that fails every operation.
-        let is_plain = matches!(
-            kind,
-            Kind::Partitions | Kind::Holds | Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors
-        );
+        let is_plain = matches!(kind, Partitions | Holds | SyncErrors | ReadErrors | WriteErrors);
         let random = variant.unwrap_or(if is_plain { Fault::PLAIN } else { drawn });
         let targets = FaultTargets { nodes: targets, others, ..FaultTargets::default() };
-        let fault = Fault::new(kind, targets, lasts, random);
-        Self {
-            at,
-            fault: Fault { origin: FaultOrigin::Fixed, command, shape, setting, ..fault },
-            awaits: line.map(EventPattern::Text),
-            delay,
-        }
+        let plain = Fault::new(kind, targets, lasts, random);
+        let fault = Fault { origin: FaultOrigin::Fixed, command, shape, setting, ..plain };
+        Self { at, fault, awaits: line.map(EventPattern::Text), delay }
     }
 
     pub(super) fn end(&self) -> Duration {
         self.at + self.fault.lasts
     }
 
-    fn names(&self, is_wanted: impl Fn(&NodeSelector) -> bool) -> bool {
+    fn has_selector(&self, is_wanted: impl Fn(&NodeSelector) -> bool) -> bool {
         self.fault.targets.nodes.iter().chain(&self.fault.targets.others).any(is_wanted)
     }
 }
 
+/// A planner that takes two turns for each fault: it first waits for its time and its event, and then begins it.
 pub(crate) struct Timeline {
     faults: VecDeque<TimedFault>,
     /// The fault whose wait is in progress.
@@ -91,26 +86,30 @@ pub(crate) struct Timeline {
 
 impl Timeline {
     pub(crate) fn boxed(mut faults: Vec<TimedFault>) -> Box<dyn Planner> {
-        faults.order_by_key(|it| it.at);
+        faults.order_by_key(|fault| fault.at);
         let needs_first_leader =
-            faults.iter().any(|it| it.names(|selector| *selector == NodeSelector::FormerLeader));
+            faults.iter().any(|fault| fault.has_selector(|selector| *selector == NodeSelector::FormerLeader));
         Box::new(Timeline { faults: faults.into(), due: None, postponed: Duration::ZERO, needs_first_leader })
     }
 
+    /// Returns the wait for the event that a fault awaits, if it has one.
     fn wait_for(&self, TimedFault { at, fault, awaits, .. }: &TimedFault) -> Option<Wait> {
-        let event = awaits.clone();
-        let most = match awaits.as_ref()? {
-            EventPattern::Text(_) => return Some(Wait { event, timeout: LINE_TIMEOUT, ..Wait::default() }),
+        let event = awaits.clone()?;
+        let timeout = match event {
+            EventPattern::Text(_) => {
+                return Some(Wait { event: Some(event), ..Wait::for_time(LINE_TIMEOUT) });
+            }
             EventPattern::Sync if fault.kind != Kind::Pauses => MOMENT_TIMEOUT,
             _ => MOMENT_TIMEOUT.min(fault.lasts / 2),
         };
         // The wait never delays a later fault.
         let room = self.faults.iter().find(|next| next.at > *at).map_or(fault.lasts, |next| next.at - *at);
-        let mut targets = fault.targets.clone();
-        targets.nodes.truncate(1);
-        Some(Wait { writes: None, event, targets, timeout: most.min(room) })
+        let mut first_target = fault.targets.clone();
+        first_target.nodes.truncate(1);
+        Some(Wait::for_event(event, first_target, timeout.min(room)))
     }
 
+    /// Returns the steps that begin a fault whose wait has ended. The fault still ends at its planned time.
     fn begin(&mut self, mut due: TimedFault, view: &StormView<'_>) -> Vec<PlanStep> {
         if let Some(EventPattern::Text(_)) = due.awaits {
             self.postponed = (view.now + due.delay).saturating_sub(due.at);
@@ -119,10 +118,11 @@ impl Timeline {
                 return Vec::new();
             }
         }
-        if due.names(|selector| matches!(selector, NodeSelector::Rank(_) | NodeSelector::FormerLeader)) {
-            // Order the servers with the leader first (`true`). Faults of the same time share that order.
+        if due.has_selector(|node| matches!(node, NodeSelector::Rank(_) | NodeSelector::FormerLeader)) {
+            // Faults of the same time share one order of the servers, which begins with the leader.
             let random = (due.at + self.postponed).as_nanos() as u64;
-            due.fault.targets.roles.get_or_insert(ServerOrder::new(random, true));
+            let order = ServerOrder { random, is_targeted: true, prefers_connected: false };
+            due.fault.targets.order.get_or_insert(order);
         }
         let delay = if view.event.is_some() { due.delay } else { Duration::ZERO };
         due.fault.lasts = (due.end() + self.postponed).saturating_sub(view.now + delay);

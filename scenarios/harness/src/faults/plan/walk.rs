@@ -68,43 +68,22 @@ const ODDS: WalkOdds = WalkOdds {
 /// The faults that keep a server away, and those that strike briefly. Repeating a kind makes it more likely.
 ///
 /// A paused server returns with outdated beliefs and with old messages in its sockets, which shows the most bugs.
+#[rustfmt::skip]
 pub(super) const ABSENCES: &[Kind] = {
     use Kind::*;
     &[
-        Pauses,
-        Pauses,
-        Pauses,
-        Pauses,
-        Pauses,
-        Partitions,
-        Partitions,
-        Partitions,
-        Partitions,
-        Crashes,
-        PowerLosses,
-        Restarts,
-        SlowNodes,
+        Pauses, Pauses, Pauses, Pauses, Pauses,
+        Partitions, Partitions, Partitions, Partitions,
+        Crashes, PowerLosses, Restarts, SlowNodes,
     ]
 };
+#[rustfmt::skip]
 const BRIEF_FAULTS: &[Kind] = {
     use Kind::*;
     &[
-        Crashes,
-        Crashes,
-        Crashes,
-        PowerLosses,
-        PowerLosses,
-        PowerLosses,
-        PowerLosses,
-        PowerLosses,
-        Resets,
-        SyncErrors,
-        SyncErrors,
-        WriteErrors,
-        FullDisks,
-        Stalls,
-        BitRot,
-        Truncations,
+        Crashes, Crashes, Crashes,
+        PowerLosses, PowerLosses, PowerLosses, PowerLosses, PowerLosses,
+        Resets, SyncErrors, SyncErrors, WriteErrors, FullDisks, Stalls, BitRot, Truncations,
     ]
 };
 
@@ -141,7 +120,7 @@ pub(super) struct WalkPlanner {
     absences: Vec<Kind>,
     brief_faults: Vec<Kind>,
     /// The text that a new leader logs, if that is the event to wait for.
-    line: Option<&'static str>,
+    election_line: Option<&'static str>,
     /// Most rounds wait for fewer writes than two to this power.
     write_bits: u64,
     rng: SmallRng,
@@ -163,15 +142,14 @@ enum NextMinority {
     Others,
 }
 
-/// Returns the steps that hold the thread of the latest event for a moment, if the story allows that.
-pub(super) fn hold(weather: &Weather, view: &StormView<'_>, rng: &mut SmallRng) -> Vec<PlanStep> {
-    let Some(event) = view.event.filter(|event| match event.action {
-        Action::Changes { .. } => weather.allows(Kind::Holds),
-        Action::Printed(_) => weather.allows_holds_at_lines(),
-        _ => false,
-    }) else {
-        return Vec::new();
-    };
+/// Returns the steps that suspend the thread of the latest event for a moment, if the story allows that.
+pub(super) fn hold_thread(weather: &Weather, view: &StormView<'_>, rng: &mut SmallRng) -> Vec<PlanStep> {
+    let Some(event) = view.event else { return Vec::new() };
+    match event.action {
+        Action::Changes { .. } if weather.allows(Kind::Holds) => {}
+        Action::Printed(_) if weather.allows_holds_at_lines() => {}
+        _ => return Vec::new(),
+    }
     let lasts = rng.divide_by_up_to(MAX_HOLD, 16);
     let fault = Fault::new(Kind::Holds, FaultTargets::at(view.world, &[event.node]), lasts, Fault::PLAIN);
     vec![PlanStep::Begin(Fault { label: Some(HOLD), ..fault }), PlanStep::Sleep(lasts), PlanStep::End(HOLD)]
@@ -185,21 +163,18 @@ impl Planner for WalkPlanner {
         let member_list = &view.topology.member_list;
         // If the members of this group can change, follow the present ones.
         if self.servers.iter().all(|server| member_list.has(*server)) {
-            self.servers = view
-                .topology
-                .servers
-                .iter()
-                .copied()
-                .filter(|it| member_list.has(*it) && !member_list.is_absent(*it))
-                .collect();
+            self.servers.clone_from(&view.topology.servers);
+            self.servers.retain(|server| member_list.has(*server) && !member_list.is_absent(*server));
         }
-        let mut steps = if self.rounds == 0 { Vec::new() } else { self.strike(view) };
-        steps.push(PlanStep::Until(
-            self.times.scale / ROUNDS_PER_SCALE * self.rounds.saturating_sub(ROUNDS_AHEAD),
-        ));
-        steps.push(PlanStep::Wait(self.wait(view)));
+        // Finish the previous round, whose wait has just ended, and begin the next one no sooner than it is due.
+        let mut steps = if self.rounds == 0 { Vec::new() } else { self.finish_round(view) };
+        let due = self.times.scale / ROUNDS_PER_SCALE * self.rounds.saturating_sub(ROUNDS_AHEAD);
+        steps.push(PlanStep::Until(due));
+        steps.push(PlanStep::Wait(self.draw_wait(view)));
         // Look up the leader only if the log names it. Running a command for that would delay the fault.
-        steps.extend(self.weather.leader_line.map(|_| PlanStep::FindLeader));
+        if self.weather.leader_line.is_some() {
+            steps.push(PlanStep::FindLeader);
+        }
         self.rounds += 1;
         Some(steps)
     }
@@ -208,12 +183,12 @@ impl Planner for WalkPlanner {
 impl WalkPlanner {
     /// Draws a walk. The strategies `catch-up` and `elections` are presets of its odds.
     pub(super) fn draw(
-        context: &PlanInputs<'_>,
+        inputs: &PlanInputs<'_>,
         strategy: Strategy,
         times: StormTimes,
         rng: &mut SmallRng,
-    ) -> Self {
-        let PlanInputs { weather, has_workload, topology, .. } = *context;
+    ) -> Box<Self> {
+        let PlanInputs { weather, has_workload, topology, .. } = *inputs;
         let servers = topology.pick_group(rng.below(u64::MAX));
         let minority = if rng.percent(80) { minority(servers.len()).max(1) } else { 1 };
         let mut absences = weather.allowed(ABSENCES);
@@ -229,7 +204,7 @@ impl WalkPlanner {
             _ if servers.len() < 3 => WalkOdds { exchange: 10, ..ODDS },
             _ => WalkOdds { event: rng.pick(&[40, 60, 85]).unwrap_or(ODDS.event), ..ODDS },
         };
-        Self {
+        Box::new(Self {
             weather,
             has_workload,
             times,
@@ -238,113 +213,130 @@ impl WalkPlanner {
             minority,
             absences: (0..2).filter_map(|_| rng.pick(&absences)).collect(),
             brief_faults: (0..3).filter_map(|_| pick_kind(&weather, rng, BRIEF_FAULTS)).collect(),
-            line: weather.leader_line.filter(|_| strategy == Strategy::Elections),
+            election_line: if strategy == Strategy::Elections { weather.leader_line } else { None },
             write_bits: if rng.percent(25) { 4 } else { 7 },
             rng: SmallRng(rng.below(u64::MAX)),
             rounds: 0,
             away: Vec::new(),
             returned: Vec::new(),
             has_lagged: false,
-        }
+        })
     }
 
     fn present(&self) -> Vec<NodeId> {
         self.servers.iter().copied().filter(|server| !self.away.contains(server)).collect()
     }
 
-    /// Draws what the next round waits for.
-    fn wait(&mut self, view: &StormView<'_>) -> Wait {
+    /// Draws step 1 of a round: what it waits for.
+    fn draw_wait(&mut self, view: &StormView<'_>) -> Wait {
         let (present, scale, has_workload) = (self.present(), self.times.scale, self.has_workload);
         let (rng, odds) = (&mut self.rng, &self.odds);
-        let for_time = |timeout| Wait { timeout, ..Wait::default() };
-        let for_writes = |count: u64| match has_workload {
-            true => Wait { writes: Some(count), ..for_time(scale / 5) },
-            false => for_time(scale / WRITES_PER_SCALE * (count + MANY_WRITES) as u32),
+        let for_writes = |count: u64| {
+            if has_workload {
+                Wait { writes: Some(count), ..Wait::for_time(scale / 5) }
+            } else {
+                Wait::for_time(scale / WRITES_PER_SCALE * (count + MANY_WRITES) as u32)
+            }
         };
-        let at_events = if std::mem::take(&mut self.has_lagged) { odds.event_after_lag } else { odds.event };
-        if self.rounds == 0 && !has_workload {
-            for_time(self.times.onset)
-        } else if self.rounds == 0 {
-            for_writes(1 + rng.below(8))
+        let at_event = if std::mem::take(&mut self.has_lagged) { odds.event_after_lag } else { odds.event };
+        if self.rounds == 0 {
+            if has_workload { for_writes(1 + rng.below(8)) } else { Wait::for_time(self.times.onset) }
         } else if present.is_empty() {
-            for_time(rng.divide_by_up_to(scale / 4, 32))
-        } else if rng.percent(at_events) {
-            let is_focused =
-                self.line.is_none() && !self.returned.is_empty() && rng.percent(odds.returned_server);
+            Wait::for_time(rng.divide_by_up_to(scale / 4, 32))
+        } else if rng.percent(at_event) {
+            let is_focused = self.election_line.is_none()
+                && !self.returned.is_empty()
+                && rng.percent(odds.returned_server);
             let targets = FaultTargets::at(view.world, if is_focused { &self.returned } else { &present });
             let (salt, if_new, if_common) = (rng.below(u64::MAX), odds.new_event, odds.common_event);
             let any = EventPattern::Any(EventOdds { source: EventSource::All, salt, if_new, if_common });
-            let event = Some(self.line.map_or(any, |line| EventPattern::Text(line.into())));
+            let event = Some(self.election_line.map_or(any, |line| EventPattern::Text(line.into())));
             Wait { event, targets, ..for_writes(WRITES_PER_EVENT) }
         } else if rng.percent(odds.time) {
-            for_time(rng.divide_by_up_to(scale / 2, 4))
+            Wait::for_time(rng.divide_by_up_to(scale / 2, 4))
         } else {
-            let least = match !self.away.is_empty() && rng.percent(odds.long_lag) {
-                true => (2 * MANY_WRITES) << rng.below(2),
-                false => 1 << rng.below(self.write_bits),
-            };
+            let lags = !self.away.is_empty() && rng.percent(odds.long_lag);
+            let least =
+                if lags { (2 * MANY_WRITES) << rng.below(2) } else { 1 << rng.below(self.write_bits) };
             self.has_lagged = least >= MANY_WRITES;
             for_writes(least + rng.below(least))
         }
     }
 
     /// Plans steps 2 and 3 of a round, after its wait has ended.
-    fn strike(&mut self, view: &StormView<'_>) -> Vec<PlanStep> {
-        use NextMinority::{Empty, Others, Same, Victim};
+    fn finish_round(&mut self, view: &StormView<'_>) -> Vec<PlanStep> {
         let mut present = self.present();
+        let victim = self.draw_victim(&mut present, view);
         let (rng, odds) = (&mut self.rng, &self.odds);
-        let turn = rng.below(present.len() as u64);
-        present.rotate_left(turn as usize);
-        let leader = view.leader(&present);
-        present.order_by_key(|server| Some(*server) != leader);
-        // The leader is now first, and is left out in half of the rounds.
-        let candidates = &present[rng.below(present.len().min(2) as u64) as usize..];
-        // The server of the event, or else the leader if the walk targets elections, or else a random candidate.
-        let victim = view.event.map(|it| it.node).or(self.line.and(leader)).or(rng.pick(candidates));
-
-        let mut steps = if rng.percent(odds.hold) { hold(&self.weather, view, rng) } else { Vec::new() };
+        let mut steps =
+            if rng.percent(odds.hold) { hold_thread(&self.weather, view, rng) } else { Vec::new() };
         let strikes = rng.percent(if view.event.is_some() { odds.strike_at_event } else { odds.strike });
-        let brief = rng.pick(&self.brief_faults).filter(|_| strikes);
-        let choices: &[NextMinority] = match brief {
-            // One of two servers may not be able to work alone.
-            _ if self.servers.len() < 3 && !self.away.is_empty() => &[Empty],
-            Some(_) if rng.percent(odds.exchange) => &[Others],
-            Some(_) => &[Same, Same, Empty],
-            None if self.line.is_some() => &[Victim],
-            None if self.away.is_empty() => &[Victim, Victim, Victim, Others, Others],
-            None => &[Victim, Victim, Others, Others, Empty],
-        };
-        let next = rng.pick(choices).unwrap_or(Same);
+        let kind = rng.pick(&self.brief_faults);
+        let brief_fault = if strikes { kind } else { None };
+        let next = self.draw_next_minority(brief_fault.is_some());
         // Servers return before others leave, to stay within `max_down`.
-        if next != Same {
+        if next != NextMinority::Same {
             self.returned = std::mem::take(&mut self.away);
             steps.push(PlanStep::End(ABSENCE));
         }
-        if let Some((kind, victim)) = brief.zip(victim).filter(|_| brief != Some(Kind::Holds)) {
-            // A fault of the disk must last until the server uses it.
-            let lasts = rng.divide_by_up_to(self.times.scale / if kind.restarts() { 160 } else { 20 }, 32);
-            steps.push(PlanStep::Begin(Fault::new(
-                kind,
-                FaultTargets::at(view.world, &[victim]),
-                lasts,
-                rng.below(u64::MAX),
-            )));
-        }
-        if let Victim | Others = next
-            && let Some(kind) = rng.pick(&self.absences)
+        if let (Some(kind), Some(victim)) = (brief_fault, victim)
+            && kind != Kind::Holds
         {
-            // Put the victim first if it is to be away, and otherwise last.
-            present.order_by_key(|server| (Some(*server) == victim) != (next == Victim));
-            self.away = present.into_iter().take(self.minority).collect();
-            // The servers of a minority are cut off together, or each alone.
-            for servers in self.away.chunks(if rng.percent(50) { self.minority } else { 1 }) {
-                let fault =
-                    Fault::new(kind, FaultTargets::at(view.world, servers), view.left, rng.below(u64::MAX));
-                steps.push(PlanStep::Begin(
-                    Fault { label: Some(ABSENCE), ..fault }.with_drawn_cut(rng, odds.partial_cut),
-                ));
-            }
+            // A fault of the disk must last until the server uses it.
+            let longest = self.times.scale / if kind.restarts() { 160 } else { 20 };
+            let lasts = self.rng.divide_by_up_to(longest, 32);
+            let targets = FaultTargets::at(view.world, &[victim]);
+            steps.push(PlanStep::Begin(Fault::new(kind, targets, lasts, self.rng.below(u64::MAX))));
         }
+        match next {
+            NextMinority::Empty | NextMinority::Same => return steps,
+            NextMinority::Victim => present.order_by_key(|server| Some(*server) != victim),
+            NextMinority::Others => present.order_by_key(|server| Some(*server) == victim),
+        }
+        self.send_away(present, view, &mut steps);
         steps
+    }
+
+    /// Puts the leader first in `present`. Picks the server of the event, a newly elected leader, or a random one.
+    fn draw_victim(&mut self, present: &mut [NodeId], view: &StormView<'_>) -> Option<NodeId> {
+        let first = self.rng.below(present.len() as u64);
+        present.rotate_left(first as usize);
+        let leader = view.leader(present);
+        present.order_by_key(|server| Some(*server) != leader);
+        // Half of the rounds skip the leader.
+        let skipped = self.rng.below(present.len().min(2) as u64) as usize;
+        let random = self.rng.pick(&present[skipped..]);
+        let elected = if self.election_line.is_some() { leader } else { None };
+        view.event.map(|event| event.node).or(elected).or(random)
+    }
+
+    fn draw_next_minority(&mut self, has_brief_fault: bool) -> NextMinority {
+        use NextMinority::{Empty, Others, Same, Victim};
+        let choices: &[NextMinority] = if self.servers.len() < 3 && !self.away.is_empty() {
+            // One of two servers may not be able to work alone.
+            &[Empty]
+        } else if has_brief_fault {
+            if self.rng.percent(self.odds.exchange) { &[Others] } else { &[Same, Same, Empty] }
+        } else if self.election_line.is_some() {
+            &[Victim]
+        } else if self.away.is_empty() {
+            &[Victim, Victim, Victim, Others, Others]
+        } else {
+            &[Victim, Victim, Others, Others, Empty]
+        };
+        self.rng.pick(choices).unwrap_or(Same)
+    }
+
+    /// Adds the steps that make the first of these servers the minority that is away.
+    fn send_away(&mut self, servers: Vec<NodeId>, view: &StormView<'_>, steps: &mut Vec<PlanStep>) {
+        let rng = &mut self.rng;
+        let Some(kind) = rng.pick(&self.absences) else { return };
+        self.away = servers.into_iter().take(self.minority).collect();
+        // The servers of a minority are cut off together, or each alone.
+        for group in self.away.chunks(if rng.percent(50) { self.minority } else { 1 }) {
+            let fault = Fault::new(kind, FaultTargets::at(view.world, group), view.left, rng.below(u64::MAX));
+            let fault = Fault { label: Some(ABSENCE), ..fault };
+            steps.push(PlanStep::Begin(fault.with_drawn_shape(rng, self.odds.partial_cut)));
+        }
     }
 }

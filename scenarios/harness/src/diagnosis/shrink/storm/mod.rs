@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use self::variations::FailingStorm;
-use super::candidates::{RecordedRun, ShrinkGoal};
+use super::candidates::{RecordedRun, WHOLE_BUDGET};
+use super::goal::ShrinkGoal;
 use super::search::{PassResult, Shrinker};
 use super::{OtherFailure, RunSize};
 use crate::campaign::{RunRequest, SavedRun, seed_of};
@@ -35,25 +36,23 @@ const FEW_FAULTS: usize = 4;
 /// Below this number of operations, removing them one by one is faster.
 const FEW_OPERATIONS: usize = 8;
 
-/// What a phase of the search reduces.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 enum ShrinkPhase {
     Faults,
     Operations,
 }
 
-/// The smallest runs so far.
 struct SmallestRuns {
     goal: ShrinkGoal,
     max_operations: usize,
     /// The smallest run with the original failure, and with no more operations than the original run.
-    own: FailingStorm,
-    /// A run with fewer faults than `own`, but with another failure or too many operations.
+    same: FailingStorm,
+    /// A run with fewer faults than `same`, but with another failure or too many operations.
     other: Option<FailingStorm>,
 }
 
 struct StormSearch<'a, 'b> {
-    search: &'a mut Shrinker<'b>,
+    shrinker: &'a mut Shrinker<'b>,
     smallest: SmallestRuns,
     /// The hashes of the requests that have run.
     tried: BTreeSet<u64>,
@@ -63,23 +62,23 @@ struct StormSearch<'a, 'b> {
 }
 
 impl Shrinker<'_> {
-    /// Shrinks the last storm that a fault strategy has planned, within this share of the budget.
+    /// Shrinks the last storm that a fault strategy has planned, within this share of the budget. It first tries no
+    /// faults at all and an earlier end, and then random variations with fewer faults, and with fewer operations.
     pub(super) fn shrink_storm(&mut self, share: f64) -> PassResult {
         self.pin_scripts()?;
-        // Start from the current run, if it has a recorded storm to vary.
-        let Some(own) = self.sample() else { return Ok(()) };
+        let Some(same) = self.current_storm() else { return Ok(()) };
         let goal = self.candidates.goal();
-        let smallest = SmallestRuns { goal, max_operations: self.max_operations, own, other: None };
+        let smallest = SmallestRuns { goal, max_operations: self.max_operations, same, other: None };
         let rng = SmallRng(self.outcome.digest.unwrap_or_default());
-        let tried = BTreeSet::from([hash(&smallest.own.record.request)]);
-        let mut storm = StormSearch { search: self, smallest, tried, rng, share };
-        storm.remove_all_faults()?;
-        storm.bisect_length()?;
+        let tried = BTreeSet::from([hash(&smallest.same.record.request)]);
+        let mut search = StormSearch { shrinker: self, smallest, tried, rng, share };
+        search.remove_all_faults()?;
+        search.bisect_length()?;
         // Try the smallest run without the faults that occur periodically or at a rate, such as lost messages.
-        storm.try_requests(vec![storm.smallest.of_all().without_background()])?;
-        storm.vary(ShrinkPhase::Faults)?;
-        storm.vary(ShrinkPhase::Operations)?;
-        self.other = storm.smallest.into_other_failure();
+        search.try_requests(vec![search.smallest.with_any_failure().without_background()])?;
+        search.vary(ShrinkPhase::Faults)?;
+        search.vary(ShrinkPhase::Operations)?;
+        self.other = search.smallest.into_other_failure();
         self.max_faults = RunSize::of(&self.decisions).faults();
         Ok(())
     }
@@ -89,37 +88,35 @@ impl Shrinker<'_> {
         if !self.outcome.steps.iter().any(AppliedFault::follows_progress) {
             return Ok(());
         }
-        let Some(current) = self.sample() else { return Ok(()) };
+        let Some(current) = self.current_storm() else { return Ok(()) };
         let requests: Vec<_> = (0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)).collect();
         let goal = self.candidates.goal();
         let mut found = None;
-        // The deadline 1.0 allows the whole budget.
-        self.candidates.first_accepted(&requests, 1.0, &mut |record| {
+        self.candidates.first_accepted(&requests, WHOLE_BUDGET, &mut |record| {
             found = FailingStorm::new(record)
-                .filter(|sample| sample.has(&goal) && sample.size.faults() <= current.size.faults());
+                .filter(|run| run.has(&goal) && run.size.faults() <= current.size.faults());
             found.is_some()
         })?;
-        found.map_or(Ok(()), |sample| self.switch_to(&sample.record))
+        found.map_or(Ok(()), |run| self.switch_to(&run.record))
     }
 
-    /// Replaces the planners with their recorded steps (scripts), so that removing one fault does not change the
-    /// others.
+    /// Replaces the planners with their recorded steps (scripts), so that removing one fault changes no other.
     fn pin_scripts(&mut self) -> PassResult {
         if self.candidates.is_exhausted() {
             return Ok(());
         }
         let pinned = self.request().with_scripts(&self.outcome.scripts);
         let before = std::mem::replace(&mut self.overrides, pinned.overrides.clone());
-        *self.candidates.subject() = pinned;
+        *self.candidates.base_request() = pinned;
         if self.overrides == before { Ok(()) } else { self.refresh() }
     }
 
     fn request(&mut self) -> RunRequest {
-        RunRequest { overrides: self.overrides.clone(), ..self.candidates.subject().clone() }
+        RunRequest { overrides: self.overrides.clone(), ..self.candidates.base_request().clone() }
     }
 
-    /// Returns the current run, unless it has no script or the budget is used up.
-    fn sample(&mut self) -> Option<FailingStorm> {
+    /// Returns the current run, unless it has no recorded storm or the budget is used up.
+    fn current_storm(&mut self) -> Option<FailingStorm> {
         if self.candidates.is_exhausted() || !self.overrides.redraws.is_empty() {
             return None;
         }
@@ -139,16 +136,16 @@ impl Shrinker<'_> {
 
 impl StormSearch<'_, '_> {
     fn remove_all_faults(&mut self) -> PassResult {
-        let own = &self.smallest.own;
-        let seeds = if own.size.faults() > 0 { FAULT_FREE_SEEDS } else { 0 };
-        self.try_requests((0..seeds).map(|seed| own.without_faults(seed)).collect()).map(drop)
+        let same = &self.smallest.same;
+        let seeds = if same.size.faults() > 0 { FAULT_FREE_SEEDS } else { 0 };
+        self.try_requests((0..seeds).map(|seed| same.without_faults(seed)).collect()).map(drop)
     }
 
     /// Bisects for the shortest storm after which the run still fails.
     fn bisect_length(&mut self) -> PassResult {
         let mut too_short = Duration::ZERO;
         for _ in 0..BISECTIONS {
-            let smallest = self.smallest.of_all();
+            let smallest = self.smallest.with_any_failure();
             if smallest.size.faults() <= 1 && smallest.size.operations <= FEW_OPERATIONS {
                 break;
             }
@@ -164,64 +161,52 @@ impl StormSearch<'_, '_> {
     fn vary(&mut self, phase: ShrinkPhase) -> PassResult {
         let mut idle_rounds = 0;
         loop {
-            let SmallestRuns { own, other, max_operations, .. } = &self.smallest;
-            let has_work = |sample: &&FailingStorm| idle_rounds < phase.max_idle_rounds(&sample.size);
-            // `other` is closer to a useful result, so it gets four times the weight while the phase can gain much.
-            let preferred = other.iter().filter(|sample| {
-                sample.size.faults() > FEW_FAULTS || matches!(phase, ShrinkPhase::Operations)
-            });
-            let all = [own].into_iter().chain(other).chain(preferred.flat_map(|sample| [sample; 3]));
-            let parents: Vec<_> = all.filter(has_work).collect();
+            let parents = self.smallest.parents(phase, idle_rounds);
             let deadline = self.share * phase.deadline(&self.smallest);
-            if parents.is_empty() || self.search.candidates.spent() >= deadline {
+            if parents.is_empty() || self.shrinker.candidates.spent() >= deadline {
                 return Ok(());
             }
-            let rng = &mut self.rng;
-            // A run with few faults but too many operations sometimes loses operations even in the phase `Faults`.
-            let variation = |_| {
-                let parent = rng.pick(&parents)?;
-                Some(match phase {
-                    ShrinkPhase::Faults
-                        if parent.size.operations <= *max_operations
-                            || parent.size.faults() > 2 * FEW_FAULTS
-                            || rng.percent(60) =>
-                    {
-                        parent.with_fewer_faults(rng)
-                    }
-                    _ => parent.with_fewer_operations(rng),
-                })
-            };
-            let requests = (0..ROUND).filter_map(variation).collect();
+            let mut requests = Vec::new();
+            for _ in 0..ROUND {
+                let parent = self.rng.pick(&parents).expect("there are parents");
+                requests.push(phase.draw_variation(parent, self.smallest.max_operations, &mut self.rng));
+            }
             idle_rounds = if self.try_until(requests, deadline)? { 0 } else { idle_rounds + 1 };
         }
     }
 
     fn try_requests(&mut self, requests: Vec<RunRequest>) -> Result<bool, CommandError> {
-        // The deadline 1.0 allows the whole budget.
-        self.try_until(requests, 1.0)
+        self.try_until(requests, WHOLE_BUDGET)
     }
 
     /// Runs the requests that are new, until one is kept. Returns whether one is.
     fn try_until(&mut self, mut requests: Vec<RunRequest>, deadline: f64) -> Result<bool, CommandError> {
         requests.retain(|request| self.tried.insert(hash(request)));
-        // `rank` orders runs by their number of faults, and then of operations.
-        let before = self.smallest.own.rank();
-        let kept = self
-            .search
-            .candidates
-            .first_accepted(&requests, deadline, &mut |record| self.smallest.offer(record))?;
+        let before = self.smallest.same.storm_size();
+        let mut offer = |record| self.smallest.offer(record);
+        let kept = self.shrinker.candidates.first_accepted(&requests, deadline, &mut offer)?;
         let Some(kept) = kept else { return Ok(false) };
         for skipped in &requests[kept + 1..] {
             self.tried.remove(&hash(skipped));
         }
-        if self.smallest.own.rank() < before {
-            self.search.switch_to(&self.smallest.own.record)?;
+        if self.smallest.same.storm_size() < before {
+            self.shrinker.switch_to(&self.smallest.same.record)?;
         }
         Ok(true)
     }
 }
 
 impl ShrinkPhase {
+    fn draw_variation(self, parent: &FailingStorm, max_operations: usize, rng: &mut SmallRng) -> RunRequest {
+        // A run with few faults but too many operations sometimes loses operations even in the phase `Faults`.
+        let is_too_busy = parent.size.operations > max_operations && parent.size.faults() <= 2 * FEW_FAULTS;
+        if self == Self::Faults && (!is_too_busy || rng.percent(60)) {
+            parent.with_fewer_faults(rng)
+        } else {
+            parent.with_fewer_operations(rng)
+        }
+    }
+
     /// Returns after how many rounds without success a run is left alone. A larger run has more variations.
     fn max_idle_rounds(self, size: &RunSize) -> usize {
         match self {
@@ -234,48 +219,58 @@ impl ShrinkPhase {
     /// Returns the part of the budget at which the phase ends. The later passes only help a run with few faults.
     fn deadline(self, smallest: &SmallestRuns) -> f64 {
         match self {
-            Self::Faults if smallest.of_all().size.faults() > FEW_FAULTS + 1 => 0.9,
-            Self::Faults if smallest.own.size.faults() > FEW_FAULTS => 0.7,
+            Self::Faults if smallest.with_any_failure().size.faults() > FEW_FAULTS + 1 => 0.9,
+            Self::Faults if smallest.same.size.faults() > FEW_FAULTS => 0.7,
             Self::Faults => 0.55,
-            Self::Operations if smallest.own.size.faults() > FEW_FAULTS + 1 => 1.0,
+            Self::Operations if smallest.same.size.faults() > FEW_FAULTS + 1 => 1.0,
             Self::Operations => 0.85,
         }
     }
 }
 
 impl SmallestRuns {
-    /// Returns the smallest run with any failure.
-    fn of_all(&self) -> &FailingStorm {
-        self.other.as_ref().unwrap_or(&self.own)
+    fn with_any_failure(&self) -> &FailingStorm {
+        self.other.as_ref().unwrap_or(&self.same)
     }
 
-    /// Stores a run as `own` or `other` if it is an improvement, and returns whether it was stored.
+    /// Returns the runs that are still worth varying, each as often as its weight.
+    fn parents(&self, phase: ShrinkPhase, idle_rounds: usize) -> Vec<&FailingStorm> {
+        let mut parents = vec![&self.same];
+        if let Some(other) = &self.other {
+            // `other` is closer to a useful result, so it gets four times the weight while the phase can gain much.
+            let can_gain_much = other.size.faults() > FEW_FAULTS || phase == ShrinkPhase::Operations;
+            parents.extend(std::iter::repeat_n(other, if can_gain_much { 4 } else { 1 }));
+        }
+        parents.retain(|parent| idle_rounds < phase.max_idle_rounds(&parent.size));
+        parents
+    }
+
+    /// Stores a run as `same` or `other` if it is an improvement, and returns whether it was stored.
     fn offer(&mut self, record: RecordedRun) -> bool {
-        let Some(sample) = FailingStorm::new(record) else { return false };
-        let is_same = sample.has(&self.goal);
-        if is_same && sample.size.operations <= self.max_operations && sample.rank() < self.own.rank() {
-            self.other.take_if(|other| other.size.faults() >= sample.size.faults());
-            self.own = sample;
+        let Some(run) = FailingStorm::new(record) else { return false };
+        let is_same = run.has(&self.goal);
+        let is_smaller = run.storm_size() < self.same.storm_size();
+        if is_same && is_smaller && run.size.operations <= self.max_operations {
+            self.other.take_if(|other| other.size.faults() >= run.size.faults());
+            self.same = run;
             return true;
         }
-        let is_kept = (is_same || shows_bug(&sample.record))
-            && sample.size.faults() < self.own.size.faults()
-            && sample.rank() < self.of_all().rank();
+        let is_kept = (is_same || shows_bug(&run.record))
+            && run.size.faults() < self.same.size.faults()
+            && run.storm_size() < self.with_any_failure().storm_size();
         if is_kept {
-            self.other = Some(sample);
+            self.other = Some(run);
         }
         is_kept
     }
 
     fn into_other_failure(self) -> Option<OtherFailure> {
         let FailingStorm { record: RecordedRun { request, mut outcome, .. }, size, .. } =
-            self.other.filter(|sample| sample.size.operations <= self.max_operations)?;
+            self.other.filter(|run| run.size.operations <= self.max_operations)?;
         // The original seed does not have this failure.
         outcome.lineage = RunOrigin::Altered;
-        Some(OtherFailure {
-            finding: SavedRun { until_ns: request.until_ns, ..SavedRun::new(outcome, request.overrides) },
-            size,
-        })
+        let finding = SavedRun { until_ns: request.until_ns, ..SavedRun::new(outcome, request.overrides) };
+        Some(OtherFailure { finding, size })
     }
 }
 

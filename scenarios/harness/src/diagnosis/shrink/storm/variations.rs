@@ -7,18 +7,22 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use stormglass_sim::chance::Decision;
+use stormglass_sim::chance::{Decision, Overrides};
 
 use crate::campaign::{RunRequest, SimilarRuns};
-use crate::diagnosis::shrink::candidates::{RecordedRun, ShrinkGoal};
+use crate::diagnosis::shrink::candidates::RecordedRun;
+use crate::diagnosis::shrink::goal::ShrinkGoal;
 use crate::diagnosis::shrink::part::{RunPart, RunSize, is_fault, is_operation};
 use crate::diagnosis::shrink::search::keep_only;
-use crate::faults::shorten::{MaxIntervals, bridge, close_gaps, widen};
+use crate::faults::shorten::{MaxIntervals, close_gaps, extend_to_next_fault, fix_times};
 use crate::faults::{AppliedFault, Script};
 use crate::support::{RandomStream, SmallRng, WORKLOAD_PHASES};
 
 /// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
-const WINDOW: usize = 8;
+const MAX_STEPS: usize = 8;
+
+/// The number of the seed that stands for the run's own. Other numbers select other seeds.
+const OWN_SEED: usize = 0;
 
 /// A failing run whose request has the scripts of its storms. Only the last storm is varied.
 pub(super) struct FailingStorm {
@@ -31,7 +35,7 @@ pub(super) struct FailingStorm {
     steps: Vec<AppliedFault>,
 }
 
-/// The order of runs, the smallest first.
+/// The size by which runs are compared: first their faults, and then their operations.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct StormSize {
     faults: usize,
@@ -61,7 +65,7 @@ impl FailingStorm {
         goal.matches_within(&self.record.outcome, self.record.request.max_events)
     }
 
-    pub(super) fn rank(&self) -> StormSize {
+    pub(super) fn storm_size(&self) -> StormSize {
         StormSize { faults: self.size.faults(), operations: self.size.operations }
     }
 
@@ -78,38 +82,34 @@ impl FailingStorm {
         edited(self.record.request.clone(), |script| script.retain_background(|| false))
     }
 
-    /// Returns a run without faults. A `seed` of 0 keeps the run's own seed. Other seeds get a storm of half the
-    /// length, because healthy servers do the most work and are the slowest to simulate.
+    /// Returns a run without faults. Other seeds get half of the storm, because healthy servers are slow to simulate.
     pub(super) fn without_faults(&self, seed: usize) -> RunRequest {
         edited(self.with_steps(Vec::new(), seed), |script| {
             script.retain_background(|| false);
             script.final_restart = None;
-            script.end_at(if seed == 0 { self.length() } else { self.length() / 2 });
+            script.end_at(if seed == OWN_SEED { self.length() } else { self.length() / 2 });
         })
     }
 
     /// Returns a run whose steps wait for their recorded times instead of a number of acknowledged writes.
     pub(super) fn at_fixed_times(&self, seed: usize) -> RunRequest {
-        let mut request = self.with_steps(self.steps.clone(), seed);
-        for fault in request.rules.steps.iter_mut().flatten() {
-            fault.forget_progress();
-        }
-        request
+        without_waits_for_writes(self.with_steps(self.steps.clone(), seed))
     }
 
+    /// Draws a variation with fewer faults. Most keep a few steps, and move them to the beginning of the storm.
     pub(super) fn with_fewer_faults(&self, rng: &mut SmallRng) -> RunRequest {
         match rng.below(100) {
-            0..25 => self.moved_forward(self.window(rng), rng),
-            25..60 => self.moved_forward(self.related(rng), rng),
-            60..80 => self.moved_forward(self.thinned(rng), rng),
+            0..25 => self.moved_forward(self.consecutive_steps(rng), rng),
+            25..60 => self.moved_forward(self.related_steps(rng), rng),
+            60..80 => self.moved_forward(self.thinned_steps(rng), rng),
             // Many background faults are hard to vary, so try a new seed, which may fail in a simpler way.
-            80..90 if self.size.faults() > self.steps.len() + WINDOW => {
+            80..90 if self.size.faults() > self.steps.len() + MAX_STEPS => {
                 self.similar.plain(below(rng, u32::MAX as usize))
             }
             80..85 => self.ending_sooner(rng),
             // The run stays the same up to the first removed fault, so a lucky beginning is kept.
             _ => self.without(is_fault, |count| {
-                let start = count.saturating_sub(1 + below(rng, count.min(WINDOW)));
+                let start = count.saturating_sub(1 + below(rng, count.min(MAX_STEPS)));
                 start..count.min(start + 1 + below(rng, count.div_ceil(4).min(3)))
             }),
         }
@@ -119,6 +119,7 @@ impl FailingStorm {
         match rng.below(100) {
             0..10 => self.ending_sooner(rng),
             10..50 => self.with_lighter_load(rng),
+            // Remove one to five eighths of the operations, most often the last ones.
             _ => self.without(is_operation, |count| {
                 let length = (count * (1 + below(rng, 5))).div_ceil(8);
                 let starts = [0, below(rng, count - length), count - length, count - length];
@@ -132,8 +133,7 @@ impl FailingStorm {
         self.ending_at(self.length() / 10 * (5 + rng.below(5) as u32))
     }
 
-    /// Sets consecutive decisions of a kind to their fault-free values. `choose` gets the count of all such decisions,
-    /// and returns the range to remove.
+    /// Sets a range of the decisions of a kind to their fault-free values. `choose` draws it, given their number.
     fn without(
         &self,
         is_of_kind: fn(&Decision) -> bool,
@@ -141,13 +141,13 @@ impl FailingStorm {
     ) -> RunRequest {
         let RecordedRun { request, decisions, .. } = &self.record;
         let taken = decisions.iter().filter(|decision| decision.value != decision.calm);
-        let mut kept: Vec<_> = taken.clone().filter(|decision| is_of_kind(decision)).cloned().collect();
-        let all = kept.clone();
+        let (all, mut others): (Vec<_>, Vec<_>) = taken.cloned().partition(is_of_kind);
+        let mut kept = all.clone();
         kept.drain(choose(all.len()));
+        // `keep_only` calms whole streams, so the other decisions of these streams must be kept explicitly.
         let streams: BTreeSet<_> = all.iter().map(|decision| &decision.stream).collect();
-        kept.extend(
-            taken.filter(|decision| streams.contains(&decision.stream) && !is_of_kind(decision)).cloned(),
-        );
+        others.retain(|decision| streams.contains(&decision.stream));
+        kept.extend(others);
         RunRequest { overrides: keep_only(&request.overrides, &all, &kept), ..request.clone() }
     }
 
@@ -155,19 +155,17 @@ impl FailingStorm {
     fn with_lighter_load(&self, rng: &mut SmallRng) -> RunRequest {
         let mut request = self.moved_forward(self.steps.clone(), rng);
         let clients = RandomStream::Clients.to_string();
-        for client in
-            self.record.decisions.iter().filter(|decision| decision.stream == clients && rng.percent(50))
-        {
-            request.overrides.set(client.stream.clone(), client.index, client.calm);
+        for client in self.record.decisions.iter().filter(|decision| decision.stream == clients) {
+            if rng.percent(50) {
+                request.overrides.set(client.stream.clone(), client.index, client.calm);
+            }
         }
         if rng.percent(50) {
             request.overrides.points.remove(WORKLOAD_PHASES);
             request.overrides.calm(WORKLOAD_PHASES);
         }
         if rng.percent(70) {
-            for fault in request.rules.steps.iter_mut().flatten() {
-                fault.forget_progress();
-            }
+            request = without_waits_for_writes(request);
         }
         edited(request, |script| script.final_restart = self.script.final_restart)
     }
@@ -180,12 +178,12 @@ impl FailingStorm {
     /// Draws how many steps a variation keeps, so that it has fewer faults.
     fn draw_count(&self, rng: &mut SmallRng) -> usize {
         let most = self.steps.len().saturating_sub(usize::from(!self.has_background_faults()));
-        let most = most.min(self.size.faults().saturating_sub(1)).min(WINDOW);
+        let most = most.min(self.size.faults().saturating_sub(1)).min(MAX_STEPS);
         most.min(1 + below(rng, most).max(below(rng, most.min(4))))
     }
 
     /// Picks consecutive steps, mostly the last ones.
-    fn window(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+    fn consecutive_steps(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
         let count = self.draw_count(rng);
         let latest = self.steps.len() - count;
         let start = if rng.percent(60) { latest } else { below(rng, latest + 1) };
@@ -193,26 +191,25 @@ impl FailingStorm {
     }
 
     /// Picks one of the last steps, and preferably steps that are near it, last long, or strike the same server.
-    fn related(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+    fn related_steps(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
         let count = self.draw_count(rng);
         if count == 0 {
             return Vec::new();
         }
         // Each step is twice as likely as the one before it.
         let anchor = rng.skewed(self.steps.len());
+        // Each reason for a step triples its number of lots.
         let mut lots = Vec::new();
         for (index, step) in self.steps.iter().enumerate() {
             let reasons = [
                 step.targets.iter().any(|target| self.steps[anchor].targets.contains(target)),
-                step.end.saturating_sub(step.at) > self.beat() / 2,
+                step.end.saturating_sub(step.at) > self.time_unit() / 2,
                 step.is_triggered(),
                 step.end >= self.steps[anchor].at,
-                index.abs_diff(anchor) < WINDOW,
+                index.abs_diff(anchor) < MAX_STEPS,
             ];
-            lots.extend(std::iter::repeat_n(
-                index,
-                reasons.map(|applies| if applies { 3 } else { 1 }).iter().product(),
-            ));
+            let weight = reasons.map(|applies| if applies { 3 } else { 1 }).iter().product();
+            lots.extend(std::iter::repeat_n(index, weight));
         }
         let mut chosen = BTreeSet::from([anchor]);
         while chosen.len() < count {
@@ -222,9 +219,9 @@ impl FailingStorm {
     }
 
     /// Leaves out all steps of one kind, or up to a third of all.
-    fn thinned(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+    fn thinned_steps(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
         let mut steps = self.steps.clone();
-        if steps.len() > WINDOW / 2 && rng.percent(30) {
+        if steps.len() > MAX_STEPS / 2 && rng.percent(30) {
             let kind = steps[below(rng, steps.len())].kind;
             steps.retain(|fault| fault.kind != kind);
             return steps;
@@ -237,43 +234,46 @@ impl FailingStorm {
     }
 
     /// Returns the unit of time for variations. It grows with the storm, which is longer for slower servers.
-    fn beat(&self) -> Duration {
+    fn time_unit(&self) -> Duration {
         self.script.planned_length() / 10
     }
 
-    /// Returns a run whose storm has these steps and ends soon after them. Usually the steps are moved to earlier
-    /// times, and the background faults are removed.
-    fn moved_forward(&self, mut steps: Vec<AppliedFault>, rng: &mut SmallRng) -> RunRequest {
-        let beat = self.beat();
-        // `bridge` extends each fault until shortly before the next one on its server.
-        let is_bridged = steps.len() < self.steps.len() && rng.percent(35) && bridge(&mut steps, beat);
-        let stretch = if !is_bridged && rng.percent(20) { 2 } else { 1 };
-        let mut draw = |percents: &[u32]| beat / 100 * rng.pick(percents).unwrap_or(100);
+    /// Usually moves these steps to earlier times, and sometimes lengthens them. Returns when their storm should end.
+    fn retime(&self, steps: &mut [AppliedFault], rng: &mut SmallRng) -> Duration {
+        let time_unit = self.time_unit();
+        let is_extended =
+            steps.len() < self.steps.len() && rng.percent(35) && extend_to_next_fault(steps, time_unit);
+        let stretch = if !is_extended && rng.percent(20) { 2 } else { 1 };
+        let mut draw = |percents: &[u32]| time_unit / 100 * rng.pick(percents).unwrap_or(100);
         let gaps = MaxIntervals {
             stretch,
             before_first: draw(&[25, 50, 50, 100, 300]),
             between_faults: draw(&[50, 100, 200]),
-            during_faults: draw(if is_bridged { &[500, 1000] } else { &[100, 200, 1000, 1000] }),
+            during_faults: draw(if is_extended { &[500, 1000] } else { &[100, 200, 1000, 1000] }),
             extra_timeout: draw(&[0, 50, 100]),
         };
         let tail = draw(&[30, 80]);
         // Some failures need what servers only do after a while, such as taking a snapshot.
-        let is_similar = self.steps.len() <= WINDOW || 2 * steps.len() > self.steps.len();
+        let is_similar = self.steps.len() <= MAX_STEPS || 2 * steps.len() > self.steps.len();
         let keeps_times = rng.percent(if is_similar { 25 } else { 10 });
         if !keeps_times {
-            close_gaps(&mut steps, gaps);
+            close_gaps(steps, gaps);
         }
         if rng.percent(25) {
-            // Depend less on luck: replace the waits for events by fixed times, and give disk faults a head start.
-            widen(&mut steps, beat / 3);
+            fix_times(steps, time_unit / 3);
         }
-        let end = steps.iter().map(|fault| fault.end).max().unwrap_or(self.length() / 2) + tail;
+        steps.iter().map(|fault| fault.end).max().unwrap_or(self.length() / 2) + tail
+    }
+
+    /// Returns a run whose storm has these steps, mostly at earlier times and without background faults.
+    fn moved_forward(&self, mut steps: Vec<AppliedFault>, rng: &mut SmallRng) -> RunRequest {
+        let end = self.retime(&mut steps, rng);
         // A restart at the end can stand in for the crashes that only showed what was wrong on a disk.
         let may_restart = self.record.request.rules.strategy.final_restart > 0
             && self.steps.iter().any(|fault| fault.kind.restarts());
         let has_room_for_restart = steps.len() + 1 < self.size.faults();
         let keeps_rates = self.has_background_faults() && rng.percent(self.percent_with_rates());
-        let seed = if rng.percent(40) { 0 } else { below(rng, u32::MAX as usize) };
+        let seed = if rng.percent(40) { OWN_SEED } else { below(rng, u32::MAX as usize) };
         edited(self.with_steps(steps, seed), |script| {
             script.end_at(end);
             script.retain_background(|| keeps_rates && rng.percent(70));
@@ -283,37 +283,33 @@ impl FailingStorm {
         })
     }
 
-    /// Returns the percentage of variations that keep some background faults. The fewer faults remain, the more likely
-    /// each is to be necessary.
+    /// Returns the percentage of variations that keep background faults. The fewer remain, the more each matters.
     fn percent_with_rates(&self) -> u64 {
-        if self.steps.is_empty() {
-            100
-        } else if self.size.faults() <= WINDOW {
-            50
-        } else {
-            25
-        }
+        let with_steps = if self.size.faults() <= MAX_STEPS { 50 } else { 25 };
+        if self.steps.is_empty() { 100 } else { with_steps }
     }
 
-    /// Returns a run with the same settings, clients and operations. The seed 0 stands for the run's own.
+    /// Returns a run with the same settings, clients and operations.
     fn with_steps(&self, steps: Vec<AppliedFault>, seed: usize) -> RunRequest {
         let RecordedRun { request: own, outcome, .. } = &self.record;
         let mut request = self.similar.with_other_seed(seed);
-        if seed == 0 {
+        if seed == OWN_SEED {
             request.seed = own.seed;
         }
         let is_of_story = |stream: &String| RunPart::of(stream) == RunPart::Story;
-        request
-            .overrides
-            .calm_streams
-            .extend(own.overrides.calm_streams.iter().filter(|stream| is_of_story(stream)).cloned());
-        request
-            .overrides
-            .points
-            .extend(own.overrides.points.clone().into_iter().filter(|(stream, _)| is_of_story(stream)));
+        let Overrides { calm_streams, points, .. } = own.overrides.clone();
+        request.overrides.calm_streams.extend(calm_streams.into_iter().filter(is_of_story));
+        request.overrides.points.extend(points.into_iter().filter(|(stream, _)| is_of_story(stream)));
         let earlier = outcome.steps.iter().filter(|fault| fault.storm + 1 < outcome.scripts.len());
         request.with_steps(earlier.cloned().chain(steps).collect())
     }
+}
+
+fn without_waits_for_writes(mut request: RunRequest) -> RunRequest {
+    for fault in request.rules.steps.iter_mut().flatten() {
+        fault.forget_progress();
+    }
+    request
 }
 
 /// Changes the script of the last storm.

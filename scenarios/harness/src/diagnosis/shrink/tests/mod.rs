@@ -14,7 +14,8 @@ use stormglass_sim::chance::{Decision, DecisionListener, Overrides, Redraw};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
 
-use super::candidates::{Candidates, RecordedRun, ShrinkGoal};
+use super::candidates::{Candidates, FoundIndex, RecordedRun};
+use super::goal::ShrinkGoal;
 use super::part::{RunPart, is_independent};
 use super::{CandidateCost, Minimality, RunSize, ShrinkResult, search};
 use crate::campaign::RunRequest;
@@ -100,7 +101,7 @@ impl LocalCandidates {
 }
 
 impl Candidates for LocalCandidates {
-    fn subject(&mut self) -> &mut RunRequest {
+    fn base_request(&mut self) -> &mut RunRequest {
         &mut self.request
     }
 
@@ -113,7 +114,7 @@ impl Candidates for LocalCandidates {
         _: &[RunRequest],
         _: f64,
         _: &mut dyn FnMut(RecordedRun) -> bool,
-    ) -> Result<Option<usize>, CommandError> {
+    ) -> FoundIndex {
         unreachable!("these stories have no storm")
     }
 
@@ -121,11 +122,7 @@ impl Candidates for LocalCandidates {
         unreachable!("these stories have no storm")
     }
 
-    fn first(
-        &mut self,
-        count: usize,
-        candidate: &dyn Fn(usize) -> Overrides,
-    ) -> Result<Option<usize>, CommandError> {
+    fn first_failing(&mut self, count: usize, candidate: &dyn Fn(usize) -> Overrides) -> FoundIndex {
         let accepts = |here: &mut LocalCandidates, overrides: &Overrides| {
             let outcome = here.run(overrides).0;
             match here.mistake {
@@ -135,7 +132,7 @@ impl Candidates for LocalCandidates {
                 _ => here.failure.matches_within(&outcome, here.request.max_events),
             }
         };
-        let left = (self.left() as usize).min(count);
+        let left = (self.runs_left() as usize).min(count);
         let found = (0..left).find(|nth| accepts(self, &candidate(*nth)));
         let removes_next = self.mistake == ShrinkerBug::RemovesTheNext;
         Ok(found.map(|found| if removes_next { (found + 1) % count } else { found }))
@@ -174,7 +171,7 @@ impl Candidates for LocalCandidates {
         self.reserved = runs;
     }
 
-    fn left(&self) -> u64 {
+    fn runs_left(&self) -> u64 {
         self.left.saturating_sub(self.reserved)
     }
 }

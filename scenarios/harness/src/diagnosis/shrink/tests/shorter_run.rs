@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use stormglass_sim::time::sleep;
 
-use super::super::Shrinker;
+use super::super::search::Shrinker;
 use super::super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{LocalCandidates, MAX_EVENTS, ShrinkGoal, first_task, request};
 use crate::campaign::RunRequest;
@@ -48,7 +48,7 @@ fn a_shorter_run_is_found_where_single_decisions_cannot_be_calmed() {
     let mut here = LocalCandidates::new(story, request);
     let progress = &mut |_: &_| ();
     let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
-    let (long, remaining) = (search.outcome.at_ns, search.remaining());
+    let (long, remaining) = (search.outcome.at_ns, search.count_removable());
     let original = search.redraw_point();
     let Ok(()) = search.find_shorter(&original) else { panic!("one in thirty fails, of two hundred") };
     assert!(
@@ -92,7 +92,7 @@ fn a_run_that_was_cut_off_does_not_count_as_shorter() {
     let progress = &mut |_: &_| ();
     let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
     let original = search.redraw_point();
-    assert!(search.remaining() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
+    assert!(search.count_removable() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
     let Shrinker { overrides, outcome, .. } = search;
     assert_eq!(here.run(&overrides).0.events, outcome.events, "as many without a limit");
 }
@@ -106,6 +106,6 @@ fn no_shorter_run_is_sought_if_the_run_does_not_end() {
     let progress = &mut |_: &_| ();
     let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
     let original = search.redraw_point();
-    assert!(search.remaining() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
+    assert!(search.count_removable() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
     assert_eq!((here.runs, here.request.max_events), (1, Some(MAX_EVENTS)));
 }
