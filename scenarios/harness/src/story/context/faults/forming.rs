@@ -54,16 +54,16 @@ impl FaultControl {
         let kinds = weather.in_edition(self.setup.story.edition).allowed(KINDS);
         let rng = &mut SmallRng(RandomStream::Weather("forming").open(self.world).next_u64());
         // Some seeds strike in the first milliseconds, and others spread their faults over seconds.
-        let max_gap = rng.duration(MAX_GAP, 4);
+        let max_gap = rng.divide_by_up_to(MAX_GAP, 16);
         let step = step.shared();
         let mut has_struck = false;
         let faults = async {
             for _ in 0..MAX_FAULTS {
-                let has_step_ended = timeout(rng.duration(max_gap, 3), step.clone()).await.is_ok();
+                let has_step_ended = timeout(rng.divide_by_up_to(max_gap, 8), step.clone()).await.is_ok();
                 if has_step_ended {
                     return;
                 }
-                let lasts = rng.duration(MAX_DURATION, 6);
+                let lasts = rng.divide_by_up_to(MAX_DURATION, 64);
                 let (Some(kind), Some(server)) = (rng.pick(&kinds), rng.pick(servers)) else { return };
                 // `shrink` may leave the fault out.
                 if self.world.is_up(server) && happens(self.world, kind.name()) {
