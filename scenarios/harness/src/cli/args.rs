@@ -9,8 +9,7 @@ pub fn seed(text: &str) -> Result<u64, String> {
     text.parse::<Seed>().map(|seed| seed.0).map_err(|error| error.to_string())
 }
 
-/// Parses a campaign's first seed. Text that is not a number, such as `night-417`, is hashed to a
-/// seed.
+/// Parses a campaign's first seed. Text that is not a number, such as `night-417`, is hashed to a seed.
 pub fn first_seed(text: &str) -> Result<u64, String> {
     if text.trim().is_empty() {
         return Err("it is empty, perhaps because an environment variable is not set".to_owned());

@@ -1,5 +1,7 @@
-//! `stormglass bugs`: switches on each planted bug, to show that the checks of its story find it.
+//! `stormglass bugs`: switches on each planted bug, to show that the checks of its story find it. A *harmless variant*
+//! is planted in the same way, but the checks must not report it.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use clap::Args;
@@ -8,12 +10,12 @@ use serde::Serialize;
 use stormglass_sim::Schedule;
 
 use super::progress::Progress;
-use super::{CommandResult, args, select};
+use super::{args, select};
 use crate::campaign::{Pool, RunRequest, Schedules, Workers};
-use crate::outcome::RunResult;
+use crate::outcome::{RunResult, Verdict};
 use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::{CommandError, print_json, print_line};
+use crate::support::{CommandError, CommandResult, counted, print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct BugsCommand {
@@ -44,9 +46,8 @@ pub(crate) struct BugsCommand {
     workers: Workers,
 }
 
-/// The search for one bug in a story that must catch it, or for a harmless variant in one that must not
-/// report it.
-#[derive(Serialize)]
+/// The search for one bug or harmless variant in one story, and a row of the result.
+#[derive(Default, Serialize)]
 struct BugSearch {
     bug: &'static str,
     story: &'static str,
@@ -66,22 +67,27 @@ struct BugSearch {
     schedule: Option<Schedule>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     weather: Vec<String>,
-    /// The number of seeds that have been handed to workers.
     #[serde(skip)]
-    given: u64,
+    started_seeds: u64,
+}
+
+struct FailedSeed {
+    /// The number of seeds before it.
+    index: usize,
+    outcome: RunResult,
+    /// The CPU time of the search until this run ended.
+    cpu_seconds: f64,
 }
 
 impl BugsCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let pattern: Vec<String> = self.system.clone().into_iter().collect();
-        let chosen = select::stories(stories, &pattern)?;
-        let mut searches: Vec<BugSearch> = chosen
-            .iter()
-            .flat_map(|story| {
-                let bugs = story.bugs().iter().map(|bug| BugSearch::new(bug, story.name(), false));
-                bugs.chain(story.harmless().iter().map(|bug| BugSearch::new(bug, story.name(), true)))
-            })
-            .collect();
+        let chosen = select::stories(stories, self.system.as_slice())?;
+        let mut searches = Vec::new();
+        for story in &chosen {
+            let search = |&bug| BugSearch { bug, story: story.name(), ..BugSearch::default() };
+            searches.extend(story.bugs().iter().map(search));
+            searches.extend(story.harmless().iter().map(|bug| BugSearch { harmless: true, ..search(bug) }));
+        }
         if let Some(bug) = &self.bug {
             select::with_bug(stories, chosen, Some(bug))?;
             searches.retain(|search| search.bug == bug);
@@ -108,99 +114,86 @@ impl BugsCommand {
 }
 
 impl BugSearch {
-    fn new(bug: &'static str, story: &'static str, harmless: bool) -> BugSearch {
-        let (caught, oracle, seeds, schedule, weather) = (false, None, None, None, Vec::new());
-        BugSearch { bug, story, harmless, caught, oracle, seeds, cpu: None, schedule, weather, given: 0 }
-    }
-
     /// Runs seeds in ascending order until one fails. Waits for lower seeds in progress, so that the result
     /// does not depend on the number of processes.
     fn run(
         &mut self,
         story: &Story,
         pool: &mut Pool,
-        bugs: &BugsCommand,
+        options: &BugsCommand,
         progress: &Progress,
-    ) -> Result<(), CommandError> {
-        let BugsCommand { from, seeds, schedule, .. } = *bugs;
-        let most = bugs.harmless_seeds.filter(|_| self.harmless).unwrap_or(seeds);
-        // The failure of the earliest seed: its offset from `--from`, its outcome, and the CPU time used until then.
-        let first: std::cell::RefCell<Option<(usize, RunResult, f64)>> = std::cell::RefCell::default();
-        let bug = self.bug;
-        let given = &mut self.given;
-        let (spent, budget) = (pool.cpu_seconds(), bugs.cpu.map_or(f64::INFINITY, |cpu| cpu.as_secs_f64()));
-        let before = spent.get();
+    ) -> CommandResult<()> {
+        let max_seeds =
+            if self.harmless { options.harmless_seeds.unwrap_or(options.seeds) } else { options.seeds };
+        let max_cpu = options.cpu.map_or(f64::INFINITY, |cpu| cpu.as_secs_f64());
+        let pool_cpu = pool.cpu_seconds();
+        let cpu_at_start = pool_cpu.get();
+        let used_cpu = || pool_cpu.get() - cpu_at_start;
+        let earliest = RefCell::<Option<FailedSeed>>::default();
         let mut next = || {
-            let more = first.borrow().is_none() && *given < most && spent.get() - before < budget;
-            more.then(|| {
-                *given += 1;
-                let seed = from.wrapping_add(*given - 1);
-                let request = schedule.request(story, seed, Some(bug));
-                RunRequest { tag: (*given - 1) as usize, ..request }
-            })
+            let index = self.started_seeds;
+            if earliest.borrow().is_some() || index >= max_seeds || used_cpu() >= max_cpu {
+                return None;
+            }
+            self.started_seeds += 1;
+            let request = options.schedule.request(story, options.from.wrapping_add(index), Some(self.bug));
+            Some(RunRequest { tag: index as usize, ..request })
         };
         let mut done = |request: &RunRequest, outcome: RunResult| {
             progress.step();
-            let mut first = first.borrow_mut();
-            let is_first = first.as_ref().is_none_or(|(place, ..)| request.tag < *place);
-            if outcome.verdict.is_failure() && is_first {
-                *first = Some((request.tag, outcome, spent.get() - before));
+            let is_earliest = earliest.borrow().as_ref().is_none_or(|failed| request.tag < failed.index);
+            if outcome.verdict.is_failure() && is_earliest {
+                earliest.replace(Some(FailedSeed { index: request.tag, outcome, cpu_seconds: used_cpu() }));
             }
         };
         pool.drive(&mut next, &mut done)?;
-        // Runs still in progress do not count. A bug caught after the budget ran out counts as missed.
-        let first = first.into_inner().filter(|(.., cpu)| *cpu <= budget);
-        self.cpu = bugs.cpu.map(|_| first.as_ref().map_or(spent.get() - before, |(.., cpu)| *cpu));
-        if let Some((place, outcome, _)) = first {
-            if outcome.verdict == crate::outcome::Verdict::Broken {
+        // A bug caught after the budget ran out counts as missed.
+        let failed = earliest.into_inner().filter(|failed| failed.cpu_seconds <= max_cpu);
+        if options.cpu.is_some() {
+            self.cpu = Some(failed.as_ref().map_or_else(used_cpu, |failed| failed.cpu_seconds));
+        }
+        if let Some(FailedSeed { index, outcome, .. }) = failed {
+            if outcome.verdict == Verdict::Broken {
                 let why = outcome.violation().map(|violation| violation.witness.clone()).unwrap_or_default();
                 return Err(CommandError::Internal(format!("{}: {why}", outcome.reference())));
             }
             self.caught = true;
-            self.seeds = Some(place as u64 + 1);
-            self.oracle = outcome.violation().map(|it| it.portable_signature());
+            self.seeds = Some(index as u64 + 1);
+            self.oracle = outcome.violation().map(|violation| violation.portable_signature());
             self.schedule = Some(outcome.schedule);
             self.weather = outcome.weather;
         } else if self.harmless {
-            self.seeds = Some(self.given);
+            self.seeds = Some(self.started_seeds);
         }
         Ok(())
     }
 }
 
 fn table(searches: &[BugSearch]) -> String {
-    let wide = |cell: fn(&BugSearch) -> usize| searches.iter().map(cell).max().unwrap_or(0);
-    let (bugs, stories) = (wide(|search| search.bug.len()), wide(|search| search.story.len()));
+    let bug_width = searches.iter().map(|search| search.bug.len()).max().unwrap_or(0);
+    let story_width = searches.iter().map(|search| search.story.len()).max().unwrap_or(0);
     let mut text = String::new();
     for search in searches {
-        let request = if search.seeds == Some(1) { "seed" } else { "seeds" };
-        let result = match (search.seeds, &search.oracle) {
+        let result = match (search.seeds.map(|seeds| counted(seeds, "seed")), &search.oracle) {
             (Some(seeds), Some(oracle)) if search.harmless => {
-                format!("{} after {seeds} {request}  {oracle}", "flagged, though harmless".red())
+                format!("{} after {seeds}  {oracle}", "flagged, though harmless".red())
             }
-            (Some(seeds), Some(oracle)) => {
-                format!("{} after {seeds} {request}  {oracle}", "caught".green())
-            }
-            (Some(seeds), None) => {
-                format!("{} {seeds} {request}, as a harmless variant must", "survived".green())
-            }
-            (None, _) => format!("{} in {} seeds", "missed".red(), search.given),
+            (Some(seeds), Some(oracle)) => format!("{} after {seeds}  {oracle}", "caught".green()),
+            (Some(seeds), None) => format!("{} {seeds}, as a harmless variant must", "survived".green()),
+            (None, _) => format!("{} in {} seeds", "missed".red(), search.started_seeds),
         };
-        text.push_str(&format!("{:bugs$}  {:stories$}  {result}\n", search.bug, search.story));
+        text += &format!("{:bug_width$}  {:story_width$}  {result}\n", search.bug, search.story);
     }
     text
 }
 
 /// Returns the last line: the number of bugs caught, and of harmless variants reported.
 fn summary(searches: &[BugSearch]) -> String {
-    let count = |harmless, caught| {
-        searches.iter().filter(|search| search.harmless == harmless && search.caught == caught).count()
-    };
-    let bugs = count(false, true) + count(false, false);
-    let mut text = format!("{} of {bugs} caught", count(false, true));
-    let harmless = count(true, true) + count(true, false);
-    if harmless > 0 {
-        text.push_str(&format!(", {} of {harmless} harmless ones flagged", count(true, true)));
+    let (harmless, bugs): (Vec<_>, Vec<_>) = searches.iter().partition(|search| search.harmless);
+    let caught = |group: &[&BugSearch]| group.iter().filter(|search| search.caught).count();
+    let mut text = format!("{} of {} caught", caught(&bugs), bugs.len());
+    if !harmless.is_empty() {
+        text += &format!(", {} of {} harmless ones flagged", caught(&harmless), harmless.len());
     }
     text
 }

@@ -1,4 +1,8 @@
 //! Prepares a finding for `stormglass confirm`, whose front end runs it on the real kernel.
+//!
+//! A real run has other timing, so its seed alone would give other faults. The request therefore gets the finding's
+//! faults: as *steps*, which list those that a fault strategy has applied, and as *overrides*, which fix single random
+//! decisions. To *calm* a stream of decisions is to give all of them their fault-free value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,15 +16,18 @@ use stormglass_sim::{Schedule, World};
 use super::subject::replayable_manifest;
 use crate::Story;
 use crate::campaign::{Limits, RunRequest, SavedRun};
+use crate::faults::AppliedFault;
 use crate::outcome::{RunResult, Tolerance};
 use crate::run::{self, ExecutionMode, inputs};
-use crate::support::{CommandError, FaultName, Kind, RandomStream, of_steps, prefix, test_program};
+use crate::support::{
+    CommandError, CommandResult, FaultName, Kind, RandomStream, of_steps, prefix, test_program,
+};
 
 /// How completely a fault can be injected on the real kernel.
 #[derive(PartialEq)]
 enum RealFaultSupport {
     Full,
-    /// The fault can be injected only in part. The text describes the difference.
+    /// The text describes what is missing.
     Partial(&'static str),
     None,
 }
@@ -46,8 +53,7 @@ fn can_inject(fault: FaultName) -> bool {
     RealFaultSupport::of(fault.noun) != RealFaultSupport::None
 }
 
-/// The name under which an outcome's fault counts list the SIGTERM sent for a restart or an
-/// upgrade.
+/// The name under which an outcome's fault counts list the SIGTERM sent for a restart or an upgrade.
 const GRACEFUL_STOP: &str = "graceful stop";
 
 /// A kind of fault in the finding that cannot be injected on the real kernel, or only in part.
@@ -95,16 +101,14 @@ pub struct Confirmation {
 }
 
 impl Confirmation {
-    /// Replays the finding at `path`, with its recorded inputs if it has any. `current` describes
-    /// the same run, using the version of the story that is now on the host.
-    pub fn prepare(path: &Path, current: RunRequest, limits: Limits) -> Result<Confirmation, CommandError> {
+    /// Replays the finding at `path`, with its recorded inputs if it has any, and derives the real run from that.
+    /// `current` describes the same run, using the version of the story that is now on the host.
+    pub fn prepare(path: &Path, current: RunRequest, limits: Limits) -> CommandResult<Confirmation> {
         let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
         let manifest = replayable_manifest(path);
-        let files = manifest
-            .iter()
-            .flat_map(|manifest| manifest.contents())
-            .map(|file| PathBuf::from(&file.query.name));
-        let libraries = files.filter(|path| is_library(path)).collect();
+        let files = manifest.iter().flat_map(|manifest| manifest.contents());
+        let libraries =
+            files.map(|file| PathBuf::from(&file.query.name)).filter(|path| is_library(path)).collect();
         let replay = |request| limits.pool(1).record(request);
         let (outcome, decisions) = match manifest {
             Some(manifest) => inputs::with_recorded(manifest, || replay(finding.request()))??,
@@ -114,25 +118,19 @@ impl Confirmation {
         // Drop the schedule and the end time: Linux schedules a real run, which may fail later.
         let mut request = RunRequest { schedule: Schedule::default(), until_ns: None, ..current };
         pin_faults(&mut request.overrides, &decisions);
-        // Findings up to format 5 store no steps, but their replay has them.
-        let stored = finding.expected.as_ref().filter(|run| !run.steps.is_empty());
-        let mut steps = stored.unwrap_or(&outcome).steps.clone();
-        // A failed run under a fault strategy lists all its steps, so there an empty list is repeated too.
-        let has_steps =
-            !steps.is_empty() || !outcome.tested.strategies.is_empty() && outcome.verdict.is_failure();
-        steps.retain(|step| can_inject(step.kind.name()) && !step.is_at_crash_point);
-        let taken: Vec<_> =
+        let faulty: Vec<_> =
             decisions.into_iter().filter(|decision| decision.value != decision.calm).collect();
-        let has_jitter = taken.iter().any(|decision| decision.decision_kind() == Some(DecisionKind::Latency));
-        let mut missing = missing_faults(finding.expected.as_ref().unwrap_or(&outcome), &taken);
-        // A real cluster shows no disk operations or messages, so faults that waited for one get its time instead.
-        let untimed = steps.iter_mut().filter_map(|step| step.forget_hidden_events().then_some(step.kind));
-        missing.extend(untimed.map(|kind| MissingFault {
-            fault: format!("{} at a certain disk operation or message", kind.name().noun),
-            instead: Some("it comes at the same time of the storm instead"),
-        }));
-        if has_steps {
-            request = request.with_scripts(&outcome.scripts).with_steps(steps);
+        let has_jitter =
+            faulty.iter().any(|decision| decision.decision_kind() == Some(DecisionKind::Latency));
+        let mut missing = missing_faults(finding.expected.as_ref().unwrap_or(&outcome), &faulty);
+
+        // Findings up to format 5 store no steps, but their replay has them.
+        let saved = finding.expected.as_ref().filter(|run| !run.steps.is_empty());
+        let steps = &saved.unwrap_or(&outcome).steps;
+        // A failed run under a fault strategy lists all its steps, so there an empty list is repeated too.
+        if !steps.is_empty() || (!outcome.tested.strategies.is_empty() && outcome.verdict.is_failure()) {
+            request =
+                request.with_scripts(&outcome.scripts).with_steps(real_steps(steps.clone(), &mut missing));
         }
         // Switch off the planned faults of every kind that cannot be injected.
         for name in FaultName::all().filter(|name| !can_inject(*name)) {
@@ -143,10 +141,11 @@ impl Confirmation {
 
     /// Brings back the clients and operations that `shrink` has removed.
     pub fn restore_workload(&mut self) {
-        let is_step = |name: &str| matches!(name.into(), RandomStream::Clients | RandomStream::Step(_));
+        let is_of_workload =
+            |name: &str| matches!(name.into(), RandomStream::Clients | RandomStream::Step(_));
         let overrides = &mut self.run.request.overrides;
-        overrides.calm_streams.retain(|stream| !is_step(stream));
-        overrides.points.retain(|stream, _| !is_step(stream));
+        overrides.calm_streams.retain(|stream| !is_of_workload(stream));
+        overrides.points.retain(|stream, _| !is_of_workload(stream));
     }
 
     /// Counts the faults injected in a run on the real kernel, by kind. Power losses count as
@@ -167,14 +166,29 @@ impl Confirmation {
     }
 }
 
+/// Returns the steps that a real run can take, and adds to `missing` those that it can only approximate.
+fn real_steps(mut steps: Vec<AppliedFault>, missing: &mut BTreeSet<MissingFault>) -> Vec<AppliedFault> {
+    steps.retain(|step| can_inject(step.kind.name()) && !step.is_at_crash_point);
+    for step in &mut steps {
+        // A real cluster shows no disk operations or messages, so a fault that waited for one gets its time instead.
+        if step.forget_hidden_events() {
+            missing.insert(MissingFault {
+                fault: format!("{} at a certain disk operation or message", step.kind.name().noun),
+                instead: Some("it comes at the same time of the storm instead"),
+            });
+        }
+    }
+    steps
+}
+
 fn is_library(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.is_absolute() && (name.ends_with(".so") || name.contains(".so.")) && path.is_file()
 }
 
-/// Sets overrides so that a run gets only the faults in `decisions` that can be injected on the
-/// real kernel. A real run may last longer than the finding, and would otherwise get additional
-/// faults.
+/// Overrides a run so that it gets only those faults of `decisions` that can be injected on the real kernel. A real run
+/// may last longer than the finding, and would otherwise get more. A `Happens` stream decides whether each fault of a
+/// kind takes place, so all are calmed, and then the finding's decisions about faults are set again.
 fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
     use RandomStream::{Happens, Timing, Weather};
     overrides.redraws.clear();
@@ -194,10 +208,10 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
 }
 
 /// Returns the fault kinds of a simulated run that cannot be fully injected on the real kernel.
-fn missing_faults(outcome: &RunResult, taken: &[Decision]) -> BTreeSet<MissingFault> {
+fn missing_faults(outcome: &RunResult, faulty: &[Decision]) -> BTreeSet<MissingFault> {
     // Collect faults from both the decisions and the outcome's counts: the counts do not say what
     // caused a crash, and the `Happens` decisions omit faults that affect single messages.
-    let decided = taken.iter().filter_map(|decision| match decision.stream.as_str().into() {
+    let decided = faulty.iter().filter_map(|decision| match decision.stream.as_str().into() {
         RandomStream::Happens(fault) => Some(fault.noun.to_owned()),
         _ => None,
     });

@@ -1,4 +1,7 @@
-//! `stormglass debug`: a run under a debugger, or core files of its executables.
+//! `stormglass debug`, which looks into a run in one of three ways:
+//! - A Rust story runs under gdb, which starts this command again with `--here`.
+//! - An executable is served to a debugger by a front end, as `gdbserver` would.
+//! - Core files of the executables are written, and gdb prints their backtraces.
 
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
@@ -13,16 +16,19 @@ use stormglass_sim::process::debugger;
 use super::debug_files::DebugFiles;
 use super::debug_info::warn_of_missing_lines;
 use super::run_text::describe;
+use super::select;
+use super::single_run::repeat;
 use super::subject::{RunArgs, SelectedRun};
-use super::{CommandResult, select};
 use crate::campaign::{Limits, RunRequest};
 use crate::outcome::{RunResult, StoryKind, Verdict, ViolationKind};
 use crate::run::visit::{DebugRequest, ObservedRun};
 use crate::run::{self, Catalog, mode};
-use crate::story::{Story, ThreadPolicy};
+use crate::story::ThreadPolicy;
 use crate::support::prefix::prefix;
 use crate::support::test_program::pass_arguments;
-use crate::support::{CommandError, duration, os, print_line, printable, shell_word, span};
+use crate::support::{
+    CommandError, CommandResult, duration, nanos, os, print_line, printable, shell_word, span,
+};
 
 /// The commands that gdb runs first. They pass on the signals with which the simulator traps system calls and `rdtsc`.
 /// A SIGSEGV still stops gdb, unless the instruction begins like `rdtsc` (bytes 0f 31) or `rdtscp` (0f 01).
@@ -39,6 +45,9 @@ const SETUP: [&str; 10] = [
     "break stormglass_failure",
 ];
 
+/// The value of `--here` for a story whose tasks need threads.
+const THREADS: &str = "threads";
+
 #[derive(Args)]
 pub(crate) struct DebugCommand {
     #[command(flatten)]
@@ -47,7 +56,7 @@ pub(crate) struct DebugCommand {
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
     /// Stop when the node first runs at or after this virtual time, such as 9.3s
-    #[arg(long, value_name = "TIME", value_parser = moment)]
+    #[arg(long, value_name = "TIME", value_parser = virtual_time)]
     at: Option<Duration>,
     /// The process of an executable, by its program or its pid [default: the most active one]
     #[arg(long, value_name = "NAME", conflicts_with = "cores")]
@@ -78,32 +87,27 @@ impl DebugCommand {
         let has_only_executables =
             stories.iter().all(|story| story.name() != request.story) || !prefix().is_empty();
         if let Some(how) = &self.here {
-            return self.run_here(
-                stories,
-                select::story(stories, &request.story)?,
-                subject.request,
-                how == THREADS,
-            );
+            return self.run_here(stories, request, how == THREADS);
         }
         if let Some(folder) = &self.cores {
             return self.write_cores(stories, subject, folder);
         }
-        if self.listen.is_some() || self.process.is_some() || has_only_executables && self.has_moment() {
+        let names_executable = self.listen.is_some() || self.process.is_some();
+        if names_executable || (has_only_executables && self.has_stop_point()) {
             return self.follow_executable(stories, subject);
         }
         if has_only_executables {
             return self.write_cores(stories, subject, Path::new("cores"));
         }
         // A trial run shows whether the Rust story starts executables, and whether its tasks need threads.
-        let attempt = RunRequest { is_first_attempt: true, ..request.clone() };
-        let first = self.limits.pool(1).run_all(vec![attempt])?.remove(0);
-        if self.has_moment() && first.profile == StoryKind::Executables {
+        let trial = repeat(RunRequest { is_first_attempt: true, ..request.clone() }, self.limits)?;
+        if self.has_stop_point() && trial.profile == StoryKind::Executables {
             return self.follow_executable(stories, subject);
         }
-        Err(self.start_gdb(mode::needs_threads(&first))?)
+        self.start_gdb(mode::needs_threads(&trial))
     }
 
-    fn has_moment(&self) -> bool {
+    fn has_stop_point(&self) -> bool {
         self.node.is_some() || self.at.is_some()
     }
 
@@ -152,34 +156,23 @@ impl DebugCommand {
     }
 
     fn describe(&self, stories: &Catalog, outcome: &RunResult) -> String {
-        describe(
-            outcome,
-            &self.run.reference(stories, Path::new(&self.run.name.what).is_file(), outcome, self.limits),
-        )
+        let is_file = Path::new(&self.run.name.what).is_file();
+        describe(outcome, &self.run.arguments_to_repeat(stories, is_file, outcome, self.limits))
     }
 
     /// Replaces this process by gdb. Returns only on failure.
-    fn start_gdb(&self, on_threads: bool) -> Result<CommandError, CommandError> {
-        let how = if on_threads { THREADS } else { "tasks" };
-        let mut arguments = vec!["debug".into(), format!("--here={how}").into()];
-        arguments.extend(self.node.as_ref().map(|node| format!("--node={node}").into()));
-        arguments.extend(self.at.map(|at| format!("--at={}s", at.as_secs_f64()).into()));
-        arguments.extend(self.run.schedule.map(|schedule| format!("--schedule={schedule}").into()));
-        arguments.extend(self.run.strategy.map(|strategy| format!("--strategy={strategy}").into()));
-        for (name, value) in self.run.pins.values() {
-            arguments.push(format!("--setting={name}={value}").into());
-        }
-        arguments.extend(self.run.name.seed.map(|seed| format!("--seed={seed}").into()));
-        arguments.extend(self.run.name.bug.as_ref().map(|bug| format!("--bug={bug}").into()));
-        arguments.extend([&self.run.name.what].into_iter().chain(&self.run.name.rest).map(OsString::from));
+    fn start_gdb(&self, on_threads: bool) -> CommandResult {
         let mut gdb = Command::new("gdb");
         // Give each simulated thread a kernel thread, so that gdb lists it.
         gdb.env("STORMGLASS_KERNEL_THREADS", "1").arg("-q");
         // Run to the point that `--at` and `--node` select before breaking on panics or at the user's breakpoints.
-        let to_moment = ["tbreak stormglass_moment", "run"].into_iter().filter(|_| self.has_moment());
-        let lines = SETUP.into_iter().chain(to_moment).chain(["break rust_panic"]);
-        gdb.args(lines.flat_map(|line| ["-ex", line])).args(&self.gdb);
-        if !self.has_moment() && !self.gdb.iter().any(|argument| argument == "run") {
+        let mut commands = SETUP.to_vec();
+        if self.has_stop_point() {
+            commands.extend(["tbreak stormglass_moment", "run"]);
+        }
+        commands.push("break rust_panic");
+        gdb.args(commands.into_iter().flat_map(|command| ["-ex", command])).args(&self.gdb);
+        if !self.has_stop_point() && !self.gdb.iter().any(|argument| argument == "run") {
             gdb.args(["-ex", "run"]);
         }
         let program = std::env::current_exe()?;
@@ -188,30 +181,40 @@ impl DebugCommand {
             "Build it in Cargo's default profile (`cargo build`, `cargo test` or `cargo install --debug`), or set \
              `debug = true` in the profile that you use.",
         );
-        pass_arguments(gdb.arg("--args").arg(program), &arguments);
-        Ok(CommandError::no_gdb(&os::exec(&mut gdb)))
+        pass_arguments(gdb.arg("--args").arg(program), &self.arguments_under_gdb(on_threads));
+        Err(CommandError::no_gdb(&os::exec(&mut gdb)))
+    }
+
+    /// Returns the command line that leads to `run_here`.
+    fn arguments_under_gdb(&self, on_threads: bool) -> Vec<OsString> {
+        let RunArgs { name, schedule, strategy, pins, .. } = &self.run;
+        let how = if on_threads { THREADS } else { "tasks" };
+        let mut words = vec!["debug".to_owned(), format!("--here={how}")];
+        words.extend(self.node.as_ref().map(|node| format!("--node={node}")));
+        words.extend(self.at.map(|at| format!("--at={}s", at.as_secs_f64())));
+        words.extend(schedule.map(|schedule| format!("--schedule={schedule}")));
+        words.extend(strategy.map(|strategy| format!("--strategy={strategy}")));
+        words.extend(pins.values().iter().map(|(setting, value)| format!("--setting={setting}={value}")));
+        words.extend(name.seed.map(|seed| format!("--seed={seed}")));
+        words.extend(name.bug.as_ref().map(|bug| format!("--bug={bug}")));
+        words.iter().chain([&name.what]).chain(&name.rest).map(OsString::from).collect()
     }
 
     /// Makes the run that gdb watches.
-    fn run_here(
-        &self,
-        stories: &Catalog,
-        story: &Story,
-        request: RunRequest,
-        on_threads: bool,
-    ) -> CommandResult {
+    fn run_here(&self, stories: &Catalog, request: &RunRequest, on_threads: bool) -> CommandResult {
+        let story = select::story(stories, &request.story)?;
         let has_threads =
-            on_threads || matches!(mode::first_fork(story, &request), Some(run::ForkMode::Threads));
+            on_threads || matches!(mode::first_fork(story, request), Some(run::ForkMode::Threads));
         let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
         let at = self.at.unwrap_or_default();
-        if self.has_moment() {
+        if self.has_stop_point() {
             debugger::stop_at(self.node.clone(), at);
         }
         // Use this process instead of a fork, since it is the one that gdb watches.
-        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &request, mode, None));
+        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, request, mode, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
         print_line(&self.describe(stories, &outcome))?;
-        if self.has_moment() && !debugger::has_stopped() {
+        if self.has_stop_point() && !debugger::has_stopped() {
             let node =
                 self.node.as_ref().map_or("a node".to_owned(), |name| format!("a node called '{name}'"));
             return Err(CommandError::usage(printable(&format!(
@@ -226,67 +229,65 @@ impl DebugCommand {
         Ok(outcome.verdict.exit_code())
     }
 
-    fn write_cores(&self, stories: &Catalog, subject: SelectedRun, folder: &Path) -> CommandResult {
+    /// Makes the run, which writes `NODE-PID.core` for each executable into a new subfolder, and prints the backtraces.
+    fn write_cores(&self, stories: &Catalog, subject: SelectedRun, parent: &Path) -> CommandResult {
         let SelectedRun { request, source, .. } = subject;
-        let unusable = |error| CommandError::usage(format!("--cores {}: {error}", folder.display()));
-        std::fs::create_dir_all(folder).map_err(unusable)?;
-        // A new folder, so that it has only the files of this run.
-        let own = tempfile::Builder::new()
-            .prefix(&format!("{}-", request.name()))
-            .tempdir_in(folder)
-            .map_err(unusable)?;
-        let code = self.run_for_cores(
-            stories,
-            RunRequest { cores: Some(std::path::absolute(own.path())?), ..request },
-        )?;
-        let files = std::fs::read_dir(own.path())?.map(|entry| Ok(entry?.path()));
-        let mut cores = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
-        for other in
-            cores.extract_if(.., |core| self.node.as_ref().is_some_and(|node| !is_of_node(core, node)))
-        {
-            std::fs::remove_file(other)?;
+        let unusable = |error| CommandError::usage(format!("--cores {}: {error}", parent.display()));
+        std::fs::create_dir_all(parent).map_err(unusable)?;
+        let name_start = format!("{}-", request.name());
+        let folder = tempfile::Builder::new().prefix(&name_start).tempdir_in(parent).map_err(unusable)?;
+        let request = RunRequest { cores: Some(std::path::absolute(folder.path())?), ..request };
+        let exit_code = self.run_for_cores(stories, request)?;
+        let mut cores = Vec::new();
+        for entry in std::fs::read_dir(folder.path())?.collect::<Result<Vec<_>, _>>()? {
+            let path = entry.path();
+            if self.node.as_ref().is_some_and(|node| !is_of_node(&path, node)) {
+                std::fs::remove_file(path)?;
+            } else if path.extension().is_some_and(|extension| extension == "core") {
+                cores.push(path);
+            }
         }
-        cores.retain(|path| path.extension().is_some_and(|extension| extension == "core"));
         if cores.is_empty() {
             let node =
                 self.node.as_ref().map(|node| format!(" on '{}'", printable(node))).unwrap_or_default();
             let time = self.at.map_or("the end".to_owned(), span);
             print_line(&format!("no core files: no executable{node} has failed, or was running at {time}"))?;
-            return Ok(code);
+            return Ok(exit_code);
         }
         cores.sort();
-        let copies = DebugFiles::provide(&source, own.path())?;
-        print_line(&format!("  cores:   {}", own.keep().display()))?;
+        let recorded = DebugFiles::provide(&source, folder.path())?;
+        print_line(&format!("  cores:   {}", folder.keep().display()))?;
         for core in cores {
-            let link = core.with_extension("program");
-            let mut words = Vec::new();
-            if let Some(copies) = &copies {
-                copies.redirect(&link)?;
-                words = copies.gdb_arguments();
-            }
-            let options = String::from_iter(words.iter().map(|word| shell_word(word) + " "));
-            let program = std::fs::read_link(&link)?;
-            print_line(&printable(&format!("\n$ gdb {options}{} {}", program.display(), core.display())))?;
-            let mut gdb = Command::new("gdb");
-            gdb.args(["-q", "-batch", "-ex", "thread apply all -ascending backtrace"]).args(&self.gdb);
-            let output = gdb
-                .args(words)
-                .arg(link)
-                .arg(&core)
-                .output()
-                .map_err(|error| CommandError::no_gdb(&error))?;
-            let text = String::from_utf8_lossy(&output.stdout);
-            let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("[New LWP")).collect();
-            print_line(&printable(&lines.join("\n")))?;
+            self.print_backtraces(&core, recorded.as_ref())?;
         }
-        Ok(code)
+        Ok(exit_code)
+    }
+
+    fn print_backtraces(&self, core: &Path, recorded: Option<&DebugFiles<'_>>) -> CommandResult<()> {
+        // The simulator has created this link to the program.
+        let link = core.with_extension("program");
+        let mut words = Vec::new();
+        if let Some(recorded) = recorded {
+            recorded.relink_program(&link)?;
+            words = recorded.gdb_arguments();
+        }
+        let options: String = words.iter().map(|word| shell_word(word) + " ").collect();
+        let program = std::fs::read_link(&link)?;
+        print_line(&printable(&format!("\n$ gdb {options}{} {}", program.display(), core.display())))?;
+        let mut gdb = Command::new("gdb");
+        gdb.args(["-q", "-batch", "-ex", "thread apply all -ascending backtrace"]).args(&self.gdb);
+        gdb.args(words).arg(link).arg(core);
+        let output = gdb.output().map_err(|error| CommandError::no_gdb(&error))?;
+        let text = String::from_utf8_lossy(&output.stdout);
+        let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("[New LWP")).collect();
+        Ok(print_line(&printable(&lines.join("\n")))?)
     }
 
     /// Makes the run until `--at`, or to its end. Returns the exit code.
     fn run_for_cores(&self, stories: &Catalog, request: RunRequest) -> CommandResult {
-        let at_ns = self.at.map(|at| u64::try_from(at.as_nanos()).unwrap_or(u64::MAX));
+        let at_ns = self.at.map(nanos);
         let until_ns = request.until_ns.into_iter().chain(at_ns).min();
-        let outcome = self.limits.pool(1).run_all(vec![RunRequest { until_ns, ..request }])?.remove(0);
+        let outcome = repeat(RunRequest { until_ns, ..request }, self.limits)?;
         if at_ns.is_none() || outcome.verdict == Verdict::Broken {
             print_line(&self.describe(stories, &outcome))?;
             return Ok(outcome.verdict.exit_code());
@@ -307,22 +308,16 @@ fn is_of_node(core: &Path, node: &str) -> bool {
 }
 
 /// Parses a virtual time, which unlike a duration may be zero.
-fn moment(text: &str) -> Result<Duration, String> {
-    if text.trim_end_matches(['m', 's', ' ']).parse() == Ok(0.0) {
-        Ok(Duration::ZERO)
-    } else {
-        duration(text)
-    }
+fn virtual_time(text: &str) -> Result<Duration, String> {
+    let is_zero = text.trim_end_matches(['m', 's', ' ']).parse() == Ok(0.0);
+    if is_zero { Ok(Duration::ZERO) } else { duration(text) }
 }
 
 /// Parses `PORT`, `:PORT` or `HOST:PORT`.
 fn address(text: &str) -> Result<SocketAddr, String> {
-    let local =
-        text.trim_start_matches(':').parse::<u16>().ok().map(|port| (Ipv4Addr::LOCALHOST, port).into());
-    local
-        .or_else(|| text.to_socket_addrs().ok()?.min())
-        .ok_or_else(|| "write 2345 or 127.0.0.1:2345".to_owned())
+    if let Ok(port) = text.trim_start_matches(':').parse::<u16>() {
+        return Ok((Ipv4Addr::LOCALHOST, port).into());
+    }
+    let resolved = text.to_socket_addrs().ok().and_then(Iterator::min);
+    resolved.ok_or_else(|| "write 2345 or 127.0.0.1:2345".to_owned())
 }
-
-/// The value of `--here` for a story whose tasks need threads.
-const THREADS: &str = "threads";

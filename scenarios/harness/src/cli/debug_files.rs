@@ -1,14 +1,16 @@
 //! Gives gdb the recorded programs and libraries when the host's versions differ.
+//!
+//! A finding is saved with a *manifest*, which lists each query that its run made to the host, such as for a file's
+//! content or a link's target, with the answer. The contents are kept in a store, under their hashes.
 
-use std::fs::{self, File};
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use stormglass_sim::inputs::{Answer, Kind};
 
 use super::subject::InputSource;
 use crate::run::inputs::Manifest;
-use crate::support::os;
+use crate::support::{begins_with, os};
 
 /// A flat folder with copies of the recorded ELF files, each under its hash and under its base name. Recorded
 /// directories are ignored, so that a finding cannot cause a write outside of the folder.
@@ -17,18 +19,15 @@ pub(super) struct DebugFiles<'a> {
     pub(super) folder: PathBuf,
 }
 
-fn is_elf(path: &Path) -> bool {
-    let mut start = [0; 4];
-    File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == *b"\x7fELF"
-}
-
 impl<'a> DebugFiles<'a> {
     /// Copies the files to a new folder within `parent`. Returns `None` if gdb can use the host's own files.
     pub(super) fn provide(source: &'a InputSource, parent: &Path) -> io::Result<Option<DebugFiles<'a>>> {
-        let InputSource { manifest: Some(manifest), changes, .. } = source else { return Ok(None) };
-        let files = Vec::from_iter(manifest.contents().filter(|it| is_elf(&manifest.store.path(it.hash))));
-        let differs = |path: PathBuf| changes.edited.contains(&path) || changes.missing.contains(&path);
-        if !files.iter().any(|file| differs(file.query.path())) {
+        let InputSource { recording: Some(manifest), changes, .. } = source else { return Ok(None) };
+        let is_elf = |hash| begins_with(&manifest.store.path(hash), b"\x7fELF");
+        let files: Vec<_> = manifest.contents().filter(|file| is_elf(file.hash)).collect();
+        let differs_on_host =
+            |path: PathBuf| changes.edited.contains(&path) || changes.missing.contains(&path);
+        if !files.iter().any(|file| differs_on_host(file.query.path())) {
             return Ok(None);
         }
         let folder = std::path::absolute(parent.join("recorded"))?;
@@ -36,39 +35,45 @@ impl<'a> DebugFiles<'a> {
         for file in &files {
             fs::copy(manifest.store.path(file.hash), folder.join(file.hash))?;
         }
-        // If two files have the same base name, linking the second one fails, which is ignored.
-        let link = |path: PathBuf, target: &str| {
-            let target = folder.join(Path::new(target).file_name()?);
-            fs::hard_link(target, folder.join(path.file_name()?)).ok()
+        // If a base name is taken already, linking fails, which is ignored.
+        let add_name = |new: PathBuf, existing: &str| {
+            if let (Some(new), Some(existing)) = (new.file_name(), Path::new(existing).file_name()) {
+                _ = fs::hard_link(folder.join(existing), folder.join(new));
+            }
         };
-        files.iter().for_each(|file| _ = link(file.query.path(), file.hash));
-        // Also provide each file under the names of the recorded symbolic links to it.
+        for file in &files {
+            add_name(file.query.path(), file.hash);
+        }
+        // Add the names of symbolic links, such as `libz.so.1`. The answer to `readlink` or `realpath` is the target.
         for (query, answer) in &manifest.answers {
             if let (Kind::Link | Kind::Canonical, Answer::Text(target)) = (query.kind, answer) {
-                link(query.path(), target);
+                add_name(query.path(), target);
             }
         }
         Ok(Some(DebugFiles { manifest, folder }))
     }
 
-    /// Points the link to a program at its copy.
-    pub(super) fn redirect(&self, link: &Path) -> io::Result<()> {
-        let program = fs::read_link(link)?;
-        // If the host lacks the program, the simulator has saved it next to the link. That duplicate is removed below.
-        let saved = link.with_extension("elf");
-        let content = fs::read(&saved).ok();
-        let found = self.manifest.contents().find(|it| match &content {
-            Some(content) => fs::read(self.folder.join(it.hash)).is_ok_and(|copy| copy == *content),
-            None => it.query.path() == program,
+    /// Makes gdb load the recorded version of a core file's program.
+    ///
+    /// Next to `NAME.core`, the simulator (`sim/src/linux/traced/cores.rs`) creates `link`, called `NAME.program`. It
+    /// points to the program on the host or, if the host lacks that, to a copy `NAME.elf`, which is then redundant.
+    pub(super) fn relink_program(&self, link: &Path) -> io::Result<()> {
+        let host_path = fs::read_link(link)?;
+        let simulator_copy = link.with_extension("elf");
+        let copied_content = fs::read(&simulator_copy).ok();
+        let program = self.manifest.contents().find(|file| match &copied_content {
+            Some(content) => fs::read(self.folder.join(file.hash)).is_ok_and(|recorded| recorded == *content),
+            None => file.query.path() == host_path,
         });
-        let Some(file) = found else { return Ok(()) };
-        if content.is_some() {
-            fs::remove_file(saved)?;
+        let Some(program) = program else { return Ok(()) };
+        if copied_content.is_some() {
+            fs::remove_file(simulator_copy)?;
         }
         fs::remove_file(link)?;
-        os::symlink(&self.folder.join(file.hash), link)
+        os::symlink(&self.folder.join(program.hash), link)
     }
 
+    /// Returns the arguments that make gdb look for libraries in this folder.
     pub(super) fn gdb_arguments(&self) -> Vec<String> {
         let set = |name| ["-iex".to_owned(), format!("set {name} {}", self.folder.display())];
         ["sysroot", "solib-search-path"].map(set).concat()

@@ -1,7 +1,6 @@
 //! `stormglass determinism`: runs each seed twice, in two processes or in two builds, and compares.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -9,15 +8,16 @@ use owo_colors::OwoColorize;
 
 use super::progress::Progress;
 use super::run_name::{RunName, names_run};
+use super::single_run::if_written;
 use super::subject::RunArgs;
 use super::trace_diff::{DifferenceReport, TracedRun, trace_diff};
-use super::{CommandResult, args, select};
+use super::{args, select};
 use crate::campaign::{RunRequest, Schedules, Workers};
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, Verdict};
+use crate::report::{self, run_name};
 use crate::run::{Catalog, mode};
-use crate::story::Story;
-use crate::support::{CommandError, LIKELY_CAUSE, counted, print_json, print_line};
+use crate::support::{CommandError, CommandResult, LIKELY_CAUSE, counted, print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct DeterminismCommand {
@@ -59,9 +59,11 @@ pub(crate) struct DeterminismCommand {
 /// The number of times that a run which differed is repeated to find the first difference.
 const ATTEMPTS: usize = 5;
 
-type RunKey = (String, u64);
+/// The outcomes of all runs, by story and seed.
+type Outcomes = BTreeMap<(String, u64), RunResult>;
 
 impl DeterminismCommand {
+    /// Makes all runs in this program, then again in each other build, and explains the first pair that differs.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let mut requests = self.requests(stories)?;
         // The builds that repeat the runs. `None` stands for this program.
@@ -74,23 +76,26 @@ impl DeterminismCommand {
         }
         let progress = Progress::new(Some(((1 + others.len()) * requests.len()) as u64));
         // Only the first pass may continue from boot snapshots, as a campaign does, so the comparison tests those too.
-        let branches =
-            Vec::from_iter(requests.iter().map(|request| RunRequest { may_branch: true, ..request.clone() }));
-        let first = self.pass(None, &branches, &progress)?;
+        let branches: Vec<_> =
+            requests.iter().map(|request| RunRequest { may_branch: true, ..request.clone() }).collect();
+        let first = self.run_all(None, &branches, &progress)?;
         // Repeat the runs in reverse order and in new processes, to expose state that leaks from one seed to the next.
         requests.reverse();
         for other in others {
-            let second = self.pass(other, &requests, &progress)?;
-            let differing = first.iter().zip(second.values()).find(|((_, one), two)| !same(one, two));
-            if let Some((((story, seed), one), two)) = differing {
+            let second = self.run_all(other, &requests, &progress)?;
+            for ((story, seed), one) in &first {
+                let two = &second[&(story.clone(), *seed)];
+                if same(one, two) {
+                    continue;
+                }
                 drop(progress);
                 let place = other.map(|program| format!(" in {}", program.display())).unwrap_or_default();
                 let differs = "DIFFERS".red().bold().to_string();
-                let headline =
-                    format!("{}: {differs}{place}\n{}", crate::report::run_name(one), contrast(one, two));
-                let request =
-                    requests.iter().find(|request| request.story == *story && request.seed == *seed);
-                self.explain_difference(other, request.expect("the seed was run"), &headline)?;
+                if !self.json {
+                    print_line(&format!("{}: {differs}{place}\n{}", run_name(one), contrast(one, two)))?;
+                }
+                let request = requests.iter().find(|it| it.story == *story && it.seed == *seed);
+                self.explain_difference(other, request.expect("the seed was run"))?;
                 return Ok(1);
             }
         }
@@ -105,14 +110,14 @@ impl DeterminismCommand {
     }
 
     /// Checks that another build can make the first run, before the long work begins.
-    fn try_out(&self, program: &Path, requests: &[RunRequest]) -> Result<(), CommandError> {
+    fn try_out(&self, program: &Path, requests: &[RunRequest]) -> CommandResult<()> {
         let mut first = requests.first().cloned();
         let mut pool = self.workers.at_any_addresses().one().of_program(Some(program));
         let tried = pool.drive(&mut || first.take(), &mut |_, _| {});
         tried.map_err(|error| CommandError::usage(format!("--against {}: {error}", program.display())))
     }
 
-    fn print_incomparable(&self, outcome: &RunResult) -> Result<(), CommandError> {
+    fn print_incomparable(&self, outcome: &RunResult) -> CommandResult<()> {
         // `json!` would compile another serializer for every type in a result.
         #[derive(serde::Serialize)]
         struct Incomparable<'a> {
@@ -121,11 +126,11 @@ impl DeterminismCommand {
         if self.json {
             return Ok(print_json(&Incomparable { not_compared: outcome })?);
         }
-        print_line(&crate::report::failure(outcome, &outcome.reference()))?;
+        print_line(&report::failure(outcome, &outcome.reference()))?;
         Ok(print_line(&format!("{}: this run did not reach its end", "NOT COMPARED".yellow().bold()))?)
     }
 
-    fn print_agreement(&self, runs: usize, digest: &str) -> Result<(), CommandError> {
+    fn print_agreement(&self, runs: usize, digest: &str) -> CommandResult<()> {
         if self.json {
             return Ok(print_json(&serde_json::json!({ "runs": runs, "digest": digest }))?);
         }
@@ -137,8 +142,7 @@ impl DeterminismCommand {
         Ok(print_line(&format!("{runs} {places}: {}, combined digest {digest}", "no difference".green()))?)
     }
 
-    /// Returns the runs to compare.
-    fn requests(&self, stories: &Catalog) -> Result<Vec<RunRequest>, CommandError> {
+    fn requests(&self, stories: &Catalog) -> CommandResult<Vec<RunRequest>> {
         let bug = self.bug.as_deref();
         // A seed, in any of its spellings, or a finding selects a single run.
         if let [what, rest @ ..] = &self.stories[..]
@@ -153,42 +157,39 @@ impl DeterminismCommand {
             return Ok(vec![run.subject(stories)?.request]);
         }
         let chosen = select::with_bug(stories, select::stories(stories, &self.stories)?, bug)?;
-        let runs = (0..self.seeds).flat_map(|n| chosen.iter().map(move |story| (story, n)));
-        let request = |(story, n): (&&Story, u64)| {
-            let mut request =
-                self.schedule.unwrap_or_default().request(story, self.from.wrapping_add(n), bug);
-            request.rules.strategy = self.strategy.unwrap_or_default();
-            request
-        };
-        Ok(runs.map(request).collect())
+        let mut requests = Vec::new();
+        for n in 0..self.seeds {
+            for story in &chosen {
+                let mut request =
+                    self.schedule.unwrap_or_default().request(story, self.from.wrapping_add(n), bug);
+                request.rules.strategy = self.strategy.unwrap_or_default();
+                requests.push(request);
+            }
+        }
+        Ok(requests)
     }
 
     /// Runs all requests. Memory addresses differ between passes, which exposes code that depends on them.
-    fn pass(
+    fn run_all(
         &self,
         program: Option<&Path>,
         requests: &[RunRequest],
         progress: &Progress,
-    ) -> Result<BTreeMap<RunKey, RunResult>, CommandError> {
+    ) -> CommandResult<Outcomes> {
         let mut outcomes = BTreeMap::new();
-        // Runs that need a fork, as linked processes do, are repeated below at fixed addresses.
-        let mut with_processes = Vec::new();
-        let mut order = requests.iter().cloned();
-        let mut done = |request: &RunRequest, outcome: RunResult| {
-            if mode::needs_fork(&outcome) {
-                with_processes.push(request.clone());
-            } else {
-                progress.step();
-                outcomes.insert((request.story.clone(), request.seed), outcome);
-            }
-        };
-        self.workers.at_any_addresses().pool().of_program(program).drive(&mut || order.next(), &mut done)?;
-        let mut order = with_processes.into_iter();
-        let mut done = |request: &RunRequest, outcome| {
+        let mut keep = |request: &RunRequest, outcome| {
             progress.step();
             outcomes.insert((request.story.clone(), request.seed), outcome);
         };
-        self.workers.pool().of_program(program).drive(&mut || order.next(), &mut done)?;
+        // Runs that need a fork, as linked processes do, are set aside and repeated at fixed addresses.
+        let mut need_fork = Vec::new();
+        let mut sort = |request: &RunRequest, outcome: RunResult| {
+            if mode::needs_fork(&outcome) { need_fork.push(request.clone()) } else { keep(request, outcome) }
+        };
+        let mut queue = requests.iter().cloned();
+        self.workers.at_any_addresses().pool().of_program(program).drive(&mut || queue.next(), &mut sort)?;
+        let mut queue = need_fork.into_iter();
+        self.workers.pool().of_program(program).drive(&mut || queue.next(), &mut keep)?;
         Ok(outcomes)
     }
 
@@ -197,9 +198,10 @@ impl DeterminismCommand {
         &self,
         program: Option<&Path>,
         request: &RunRequest,
-        part: &str,
-    ) -> Result<(PathBuf, TracedRun), CommandError> {
-        let path = std::path::absolute(self.findings.join(format!("{}.{part}.trace.jsonl", request.name())))?;
+        label: &str,
+    ) -> CommandResult<(PathBuf, TracedRun)> {
+        let path =
+            std::path::absolute(self.findings.join(format!("{}.{label}.trace.jsonl", request.name())))?;
         let request = RunRequest { trace: Some(path.clone()), ..request.clone() };
         // Remove any trace that an earlier invocation has left, so that it is not mistaken for this run's.
         _ = std::fs::remove_file(&path);
@@ -208,71 +210,47 @@ impl DeterminismCommand {
         if mode::needs_fork(&outcome) {
             (_, decisions) = self.workers.one().of_program(program).record(request)?;
         }
-        let trace = match std::fs::read_to_string(&path) {
-            Ok(trace) => trace,
-            // The run ended its process before the trace was written.
-            Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
-            Err(error) => return Err(CommandError::Internal(format!("{}: {error}", path.display()))),
-        };
+        let trace = if_written(&path, std::fs::read_to_string(&path))?.unwrap_or_default();
         Ok((path, TracedRun { trace, decisions }))
     }
 
     /// Prints the first event that differs, and saves the two traces.
-    fn explain_difference(
-        &self,
-        other: Option<&Path>,
-        request: &RunRequest,
-        headline: &str,
-    ) -> Result<(), CommandError> {
-        if !self.json {
-            print_line(headline)?;
-        }
+    fn explain_difference(&self, other: Option<&Path>, request: &RunRequest) -> CommandResult<()> {
         std::fs::create_dir_all(&self.findings)?;
-        let (one, first) = self.record(None, request, "a")?;
-        let (mut two, mut found) = (one.clone(), None);
+        let (first_path, first) = self.record(None, request, "a")?;
+        let mut second_path = PathBuf::new();
+        let mut diff = None;
         // Two runs of code that is not deterministic may be equal by chance.
         for _ in 0..ATTEMPTS {
             let (path, second) = self.record(other, request, "b")?;
-            (two, found) = (path, trace_diff(&first, &second));
-            if found.is_some() {
+            second_path = path;
+            diff = trace_diff(&first, &second);
+            if diff.is_some() {
                 break;
             }
         }
-        let (diff, traces) = (found, [one, two]);
         if self.json {
-            print_json(&DifferenceReport {
-                story: &request.story,
-                seed: request.seed,
-                beside: other,
-                diff: diff.as_ref(),
-                traces: &traces,
-            })?;
-            return Ok(());
+            let traces = &[first_path, second_path];
+            let RunRequest { story, seed, .. } = request;
+            let json = DifferenceReport { story, seed: *seed, beside: other, diff: diff.as_ref(), traces };
+            return Ok(print_json(&json)?);
         }
-        let advice = "the difference needs other seeds in the same process:\n  a static variable keeps state from run to run";
-        print_line(
-            &diff
-                .map_or_else(|| format!("  the two traces are equal, so {advice}"), |found| found.describe()),
-        )?;
-        print_line(&format!(
-            "  traces:  {}\n           {}{LIKELY_CAUSE}",
-            traces[0].display(),
-            traces[1].display()
-        ))?;
-        Ok(())
+        let advice = "  the two traces are equal, so the difference needs other seeds in the same process:\n  a static variable keeps state from run to run";
+        print_line(&diff.map_or(advice.to_owned(), |diff| diff.describe()))?;
+        let (first, second) = (first_path.display(), second_path.display());
+        Ok(print_line(&format!("  traces:  {first}\n           {second}{LIKELY_CAUSE}"))?)
     }
 }
 
 /// Returns one digest for all runs: builds for other platforms can be compared by it.
-fn digest_of(runs: &BTreeMap<RunKey, RunResult>) -> String {
+fn digest_of(runs: &Outcomes) -> String {
     let digest = runs.values().fold(0_u64, |all, run| {
         (all.rotate_left(5) ^ run.digest.unwrap_or_default()).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     });
     format!("{digest:#018x}")
 }
 
-/// Returns whether a run can be used to check determinism. It cannot if it was refused, its process
-/// died, or it hit a resource limit on the host.
+/// Returns whether a run has reached its end: it was not refused, its process survived, and no limit cut it short.
 fn is_comparable(outcome: &RunResult) -> bool {
     outcome.digest.is_some() && outcome.verdict != Verdict::Broken && !outcome.is_cut_short()
 }
@@ -287,11 +265,12 @@ fn same(one: &RunResult, two: &RunResult) -> bool {
 }
 
 fn contrast(one: &RunResult, two: &RunResult) -> String {
-    let shown = |run @ RunResult { verdict, digest, events, .. }: &RunResult| match (digest, run.violation())
-    {
-        (Some(digest), _) => format!("{verdict} with digest {digest:#018x} after {events} events"),
-        (None, Some(cause)) => format!("{verdict} with no digest: {}", cause.witness),
-        (None, None) => format!("{verdict} with no digest"),
+    let shown = |run: &RunResult| match (run.digest, run.violation()) {
+        (Some(digest), _) => {
+            format!("{} with digest {digest:#018x} after {} events", run.verdict, run.events)
+        }
+        (None, Some(cause)) => format!("{} with no digest: {}", run.verdict, cause.witness),
+        (None, None) => format!("{} with no digest", run.verdict),
     };
     format!("  first:   {}\n  second:  {}", shown(one), shown(two))
 }

@@ -1,4 +1,7 @@
 //! `stormglass explain`: finds the decision that made a failure likely.
+//!
+//! `diagnosis/explain/` continues the failed run from several *moments*, each time with new random decisions. The share
+//! of these *futures* that fail gives a *curve*, and the *decisive step* is the decision at which it jumps.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -6,18 +9,20 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 
-use super::CommandResult;
-use super::html::{FaultFreeRun, WITHOUT_FAULTS, cause, repeat_with_trace, write_page, write_page_of_trace};
+use super::html::{FaultFreeRun, page_of, write_page, write_page_of_trace};
 use super::output::{output_file, write_output};
 use super::progress::Progress;
-use super::run_text::Verbosity;
+use super::run_text::{Verbosity, excerpt_of_trace};
+use super::single_run::repeat_with_trace;
 use super::subject::RunArgs;
 use crate::campaign::{RunRequest, Workers};
 use crate::diagnosis::explain::{DecisiveStep, ExplainBudget, Explanation, FailureEstimate, explain, plot};
 use crate::report;
 use crate::report::html::HtmlReport;
 use crate::run::Catalog;
-use crate::support::{CommandError, FileKind, print_json, print_line, printable, span, wrapped};
+use crate::support::{
+    CommandError, CommandResult, FileKind, pretty, print_json, print_line, printable, span, wrapped,
+};
 
 #[derive(Args)]
 pub(crate) struct ExplainCommand {
@@ -62,18 +67,20 @@ struct ExplainJson<'a> {
 
 impl ExplainCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        if let Some(path) = self.html.as_ref().filter(|_| self.run.name.what.ends_with(".jsonl")) {
+        if let Some(path) = &self.html
+            && self.run.name.what.ends_with(".jsonl")
+        {
             write_page_of_trace(path, Path::new(&self.run.name.what))?;
             return Ok(0);
         }
         let subject = self.run.subject(stories)?;
-        let request = subject.request.clone();
-        let effort = ExplainBudget { workers: self.workers, moments: self.moments, futures: self.futures };
+        let request = &subject.request;
+        let budget = ExplainBudget { workers: self.workers, moments: self.moments, futures: self.futures };
         let progress = Progress::searching();
-        let found = explain(subject.request, &effort, &mut |runs| progress.message(format!("{runs} runs")))?;
+        let found = explain(request.clone(), &budget, &mut |runs| progress.message(format!("{runs} runs")))?;
         drop(progress);
         let outcome = &found.outcome;
-        let report = ExplainJson {
+        let json = ExplainJson {
             story: &outcome.story,
             seed: outcome.seed,
             bug: outcome.bug.as_deref(),
@@ -82,44 +89,39 @@ impl ExplainCommand {
             explanation: &found,
         };
         if let Some(path) = &self.output {
-            let text = crate::support::pretty(&report)?.into_bytes();
-            write_output(path, &text)
-                .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
+            write_output(path, pretty(&json)?.as_bytes())
+                .map_err(|error| CommandError::of_file(path, error))?;
         }
-        let replay = self.run.reference(stories, subject.file.is_some(), outcome, self.workers.limits());
         let limits = self.workers.limits();
-        let comparison = FaultFreeRun::new(self.html.is_some())?;
-        let (_, trace) = repeat_with_trace(comparison.recording(&request), limits, None)?;
-        let summary = subject.file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
+        let run_arguments = self.run.arguments_to_repeat(stories, subject.file.is_some(), outcome, limits);
+        let fault_free = FaultFreeRun::new(request, limits, self.html.as_deref())?;
+        let (_, trace) = repeat_with_trace(fault_free.logged_request(), limits)?;
+        let summary = subject.shrink_summary();
         if self.json {
-            print_json(&report)?;
+            print_json(&json)?;
         } else {
             let verdict = report::verdict(outcome, self.verbosity.verbose);
-            print_line(&format!("{verdict}\n{}", cause(outcome, summary, trace.as_deref())?.text))?;
+            print_line(&format!(
+                "{verdict}\n{}",
+                excerpt_of_trace(outcome, summary, trace.as_deref())?.text
+            ))?;
             print_curve(&found, self.verbosity)?;
-            print_line(&report::command_line("replay", &format!("replay {replay}")))?;
+            print_line(&report::command_line("replay", &format!("replay {run_arguments}")))?;
         }
         if let Some(path) = &self.html {
-            // Compare with a passing run that the search has found, or else with the run without faults.
-            let other = match &found.holding {
-                Some(overrides) => {
-                    let holding = RunRequest { overrides: overrides.clone(), ..request };
-                    (
-                        repeat_with_trace(holding, limits, None)?.1,
-                        "a passing run that is the same until the decision",
-                    )
-                }
-                None => (comparison.run(&request, limits)?, WITHOUT_FAULTS),
+            // Compare with a future that has passed, or else with the run without faults.
+            let passing;
+            let mut page = if let Some(overrides) = found.holding.clone() {
+                (_, passing) = repeat_with_trace(RunRequest { overrides, ..request.clone() }, limits)?;
+                let label = "a passing run that is the same until the decision";
+                let other = passing.as_deref().map(|trace| (label, trace));
+                HtmlReport { summary, other, ..HtmlReport::of(outcome) }
+            } else {
+                passing = fault_free.trace()?;
+                page_of(outcome, summary, passing.as_deref())
             };
-            let other = other.0.as_deref().map(|trace| (other.1, trace));
-            let page = HtmlReport {
-                summary,
-                explanation: Some(&found),
-                other,
-                hides_other: found.holding.is_none(),
-                ..HtmlReport::of(outcome)
-            };
-            write_page(path, stories, &replay, trace.as_deref(), page)?;
+            page.explanation = Some(&found);
+            write_page(path, stories, &run_arguments, trace.as_deref(), page)?;
         }
         Ok(outcome.verdict.exit_code())
     }
@@ -128,8 +130,10 @@ impl ExplainCommand {
 fn print_curve(found: &Explanation, verbosity: Verbosity) -> std::io::Result<()> {
     print_line("  probability of this failure if the run continues at random from each moment:")?;
     print_line(&plot(&found.curve, decisive_moment(found)))?;
-    print_line(&wrapped(&text(found), 0))?;
-    if let Some(DecisiveStep { decision, .. }) = found.step.as_ref().filter(|_| verbosity.verbose) {
+    print_line(&wrapped(&describe_step(found), 0))?;
+    if verbosity.verbose
+        && let Some(DecisiveStep { decision, .. }) = &found.step
+    {
         print_line(&format!("  the decision: {} of `{}`", decision.index, printable(&decision.stream)))?;
     }
     Ok(())
@@ -143,7 +147,7 @@ fn decisive_moment(found: &Explanation) -> Option<usize> {
 }
 
 /// Describes the decisive step, or why there is none.
-fn text(found: &Explanation) -> String {
+fn describe_step(found: &Explanation) -> String {
     let percent = |moment: FailureEstimate| format!("{:.0} %", 100.0 * moment.probability());
     let at = |moment: FailureEstimate| span(Duration::from_nanos(moment.at_ns));
     let [from, to] = found.steepest;
@@ -201,12 +205,12 @@ mod tests {
 
     #[test]
     fn a_gradual_rise_is_distinguished_from_a_certain_failure() {
-        assert!(text(&found([50, 50, 50], false)).contains("certain from the start"));
+        assert!(describe_step(&found([50, 50, 50], false)).contains("certain from the start"));
         let gradually = "it became likely gradually, mostly between 1 ms (40 %) and 2 ms (100 %)";
-        assert!(text(&found([0, 20, 50], false)).contains(gradually));
-        let sudden = text(&found([0, 20, 50], true));
+        assert!(describe_step(&found([0, 20, 50], false)).contains(gradually));
+        let sudden = describe_step(&found([0, 20, 50], true));
         assert!(sudden.contains("a message is lost (40 % before, 100 % after)"), "{sudden}");
         assert!(!sudden.contains("gradually"));
-        assert!(text(&found([0, 46, 50], true)).contains("but it became likely gradually"));
+        assert!(describe_step(&found([0, 46, 50], true)).contains("but it became likely gradually"));
     }
 }

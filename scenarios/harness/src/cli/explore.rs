@@ -1,4 +1,5 @@
-//! `stormglass explore`: runs a small story in every order of its events.
+//! `stormglass explore`: runs a small story in every order of its events, as a model checker does. Each order is called
+//! a *schedule*, and the simulator's `Search` chooses the next one.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,13 +12,13 @@ use stormglass_sim::schedule::search::{Explored, Search};
 
 use super::progress::Progress;
 use super::run_name::RunName;
+use super::select;
 use super::subject::RunArgs;
-use super::{CommandResult, select};
 use crate::campaign::{RunRequest, SavedRun, write_atomically};
 use crate::outcome::{RunOrigin, RunResult, Verdict};
 use crate::run::Catalog;
 use crate::story::ThreadPolicy;
-use crate::support::{CommandError, Stopwatch, print_json, print_line, shell_word, span};
+use crate::support::{CommandError, CommandResult, Stopwatch, print_json, print_line, shell_word, span};
 use crate::{report, run};
 
 #[derive(Args)]
@@ -56,8 +57,8 @@ struct ExploreJson<'a> {
 
 impl ExploreCommand {
     pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
-        let named = RunArgs { name: std::mem::take(&mut self.name), ..RunArgs::default() };
-        let RunRequest { story, seed, bug, .. } = named.subject_or(stories, Some(0))?.request;
+        let run_args = RunArgs { name: std::mem::take(&mut self.name), ..RunArgs::default() };
+        let RunRequest { story, seed, bug, .. } = run_args.select(stories, Some(0))?.request;
         if stories.profile(&story).is_loaded_from_file() {
             return Err(CommandError::usage(
                 "executables have too many orders of events to explore: use `fuzz`",
@@ -66,19 +67,17 @@ impl ExploreCommand {
         let story = select::story(stories, &story)?;
         // This policy marks a test whose tasks may need real threads.
         if story.threads() == ThreadPolicy::AfterTrial {
-            return Err(CommandError::usage(format!(
-                "{}: only a test with the setting `native = true` can be explored",
-                story.name()
-            )));
+            let why = "only a test with the setting `native = true` can be explored";
+            return Err(CommandError::usage(format!("{}: {why}", story.name())));
         }
         let request = RunRequest::new(story.name(), seed, bug.as_deref()).under(Schedule::Asynchronous);
         let (clock, progress) = (Stopwatch::start(), Progress::searching());
         let mut search = Search::new(self.budget);
         let mut found = None;
-        while let Some(run) = search.next_run() {
-            let (outcome, run) = run::explore_once(story, &request, run);
-            let overrides = run.overrides();
-            search.learn(run);
+        while let Some(planned) = search.next_run() {
+            let (outcome, choices) = run::explore_once(story, &request, planned);
+            let overrides = choices.overrides();
+            search.learn(choices);
             if search.explored().schedules.is_multiple_of(64) {
                 progress.message(format!("{} schedules", search.explored().schedules));
             }
@@ -107,43 +106,29 @@ impl ExploreCommand {
             CommandError::Internal(format!("--findings {}: {error}", self.findings.display()))
         })?;
         let failure = found.as_ref().and_then(|finding| finding.expected.as_ref());
+        let Explored { schedules, redundant, longest, complete } = *explored;
         if self.json {
-            let Explored { schedules, redundant, longest, complete } = *explored;
-            let file = file.clone();
-            print_json(&ExploreJson {
-                story: &request.story,
-                seed: request.seed,
-                schedules,
-                redundant,
-                longest,
-                complete,
-                failure,
-                file,
-            })?;
+            let (story, seed) = (request.story.as_str(), request.seed);
+            print_json(&ExploreJson { story, seed, schedules, redundant, longest, complete, failure, file })?;
         } else {
             if let (Some(outcome), Some(file)) = (failure, &file) {
                 print_line(&report::failure(outcome, &shell_word(&file.to_string_lossy())))?;
             }
-            let name = request.story.bold();
-            let (number, took) = (explored.schedules, span(took));
-            print_line(&match (failure, explored.complete) {
-                (Some(_), _) => format!("{name}: found in schedule {number}, in {took}"),
-                (None, true) => {
-                    let done = "explored completely".green();
-                    format!(
-                        "{name}: {done}: {number} schedules, of up to {} events, in {took}",
-                        explored.longest
-                    )
-                }
-                (None, false) => {
-                    let not = "not explored completely".yellow();
-                    format!("{name}: {not}: no failure in {number} schedules, in {took}.\n  Raise --budget.")
-                }
-            })?;
+            let took = span(took);
+            let result = if failure.is_some() {
+                format!("found in schedule {schedules}, in {took}")
+            } else if complete {
+                let state = "explored completely".green();
+                format!("{state}: {schedules} schedules, of up to {longest} events, in {took}")
+            } else {
+                let state = "not explored completely".yellow();
+                format!("{state}: no failure in {schedules} schedules, in {took}.\n  Raise --budget.")
+            };
+            print_line(&format!("{}: {result}", request.story.bold()))?;
         }
         let verdict = match failure {
             Some(outcome) => outcome.verdict,
-            None if explored.complete => Verdict::Holds,
+            None if complete => Verdict::Holds,
             None => Verdict::Undecided,
         };
         Ok(verdict.exit_code())

@@ -1,4 +1,7 @@
 //! Checks whether a finding is fixed, when `stormglass replay` no longer reproduces it with a changed program.
+//!
+//! One pass proves little, since any change of the code gives the seed another run. So *similar runs*, variations of the
+//! finding, must pass too. Their number follows from the *old rate*: how often they failed before the change.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,14 +15,15 @@ use crate::campaign::{
     Attachments, BudgetClock, FixStatus, Reproduction, SavedRun, TimeBudget, Workers, measure, verify,
     write_atomically,
 };
-use crate::outcome::{RunResult, Verdict};
+use crate::outcome::{Failure, RunResult, Verdict};
 use crate::report;
 use crate::run::{Catalog, inputs};
-use crate::support::{CommandError, duration, print_note, shell_word};
+use crate::support::{CommandError, CommandResult, duration, print_note, shell_word};
 
-/// A stored reproduction rate based on fewer failures than this is measured again, if possible.
+/// A stored old rate based on fewer failures than this is measured again, if possible.
 const FEW_FAILURES: u64 = 3;
 
+const UNLIMITED_RUNS: u64 = u64::MAX;
 const DEFAULT_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(180));
 
 /// After the runs similar to the finding have passed, ordinary seeds run until the verification has used at most this
@@ -57,80 +61,71 @@ impl FixSearch {
         self.tries != Some(0)
     }
 
-    /// Tries runs similar to the finding at `path`, and saves a failing run as a new finding.
-    pub(super) fn run(
+    /// Determines the old rate, tries similar runs and then ordinary seeds, and saves a failing run as a new finding.
+    pub(super) fn verify(
         &self,
         stories: &Catalog,
         path: &Path,
         finding: &SavedRun,
         source: &InputSource,
         workers: Workers,
-    ) -> Result<Verification, CommandError> {
+    ) -> CommandResult<Verification> {
         let time = self.time.map_or(DEFAULT_TIME, TimeBudget::Real);
         let pool = &mut workers.pool();
-        let meter = BudgetClock::start(pool);
-        let left = || meter.left(time);
+        let clock = BudgetClock::start(pool);
         let progress = Progress::searching();
-        // `baseline` is how often similar runs failed before the change, which decides how many must pass now.
-        let mut baseline = Attachments::read(path).reproduction;
-        // Without a manifest, the replay uses the host's programs rather than the recorded ones.
-        if baseline.failed < FEW_FAILURES && self.tries.is_none() && source.manifest.is_none() {
+        let mut old_rate = Attachments::read(path).reproduction;
+        if old_rate.failed < FEW_FAILURES && self.tries.is_none() && source.recording.is_none() {
             progress.message("measuring how often the recorded programs fail".to_owned());
-            let measured = measure_recorded(path, workers, time.map(|it| it / 3))?;
-            baseline = measured.filter(|it| it.tries > baseline.tries).unwrap_or(baseline);
+            let measured = measure_recorded(path, workers, time.map(|total| total / 3))?;
+            old_rate = measured.filter(|rate| rate.tries > old_rate.tries).unwrap_or(old_rate);
         }
         progress.message("searching around the finding".to_owned());
         let show = |text| progress.message(text);
-        let mut answer = verify(finding, &baseline, self.tries, pool, left(), &show)?;
+        let mut answer = verify(finding, &old_rate, self.tries, pool, clock.left(time), &show)?;
         if self.tries.is_none() {
-            let rest = meter.left(self.time.map_or(PLAIN_SEEDS_UNTIL, TimeBudget::Real));
+            let rest = clock.left(self.time.map_or(PLAIN_SEEDS_UNTIL, TimeBudget::Real));
             answer = answer.after_plain_seeds(finding, pool, rest, &show)?;
         }
-        if is_unchanged(finding, source) {
+        if may_have_lost_its_faults(finding, source) {
             // Passing runs prove no fix here, so they give the status `Unchanged`.
             answer = answer.without_change();
         }
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
-        let Some(fresh) = answer.finding() else { return Ok(Verification { failure, answer, file: None }) };
-        // Skip the measurement if the finding records its programs, because it can then be measured later.
-        let time =
-            left().map(|it| if fresh.profile().is_loaded_from_file() { Duration::ZERO } else { it / 10 });
-        // Measure how often the new finding recurs, with no limit on the number of runs.
-        let baseline = measure(fresh, pool, u64::MAX, time)?;
-        let file = Path::new("findings").join(fresh.file_name());
-        let saved = fresh
-            .text_with_baseline(stories, &file, baseline)
-            .and_then(|text| write_atomically(&file, &text));
+        let Some(new_finding) = answer.finding() else {
+            return Ok(Verification { failure, answer, file: None });
+        };
+        // Measure the new finding's rate, unless it records its programs, so that this can be done later.
+        let can_wait = new_finding.profile().is_loaded_from_file();
+        let measuring_time = clock.left(time).map(|left| if can_wait { Duration::ZERO } else { left / 10 });
+        let new_rate = measure(new_finding, pool, UNLIMITED_RUNS, measuring_time)?;
+        let path = Path::new("findings").join(new_finding.file_name());
+        let text = new_finding.text_with_baseline(stories, &path, new_rate);
         // Failing to save the finding must not hide the result of the search.
-        let saved =
-            saved.inspect_err(|error| print_note(format!("{} is not saved: {error}", file.display())));
-        Ok(Verification { failure, answer, file: saved.ok().map(|()| file) })
+        let saved = text.and_then(|text| write_atomically(&path, &text));
+        if let Err(error) = &saved {
+            print_note(format!("{} is not saved: {error}", path.display()));
+        }
+        Ok(Verification { failure, answer, file: saved.is_ok().then_some(path) })
     }
 }
 
 /// Returns whether an old finding that does not store its faults is replayed with unchanged programs. A pass then shows
 /// only that this version plans different faults, not that the bug is fixed.
-pub(super) fn is_unchanged(finding: &SavedRun, source: &InputSource) -> bool {
-    finding.lacks_scripts() && finding.profile().is_loaded_from_file() && !source.differs
+pub(super) fn may_have_lost_its_faults(finding: &SavedRun, source: &InputSource) -> bool {
+    finding.lacks_scripts() && finding.profile().is_loaded_from_file() && !source.has_other_inputs
 }
 
-/// Measures a finding's reproduction rate using the programs recorded with it. Returns `None` if
-/// the recording is missing, damaged or for another architecture.
-fn measure_recorded(
-    path: &Path,
-    workers: Workers,
-    time: TimeBudget,
-) -> Result<Option<Reproduction>, CommandError> {
-    let Some(manifest) = replayable_manifest(path) else {
-        return Ok(None);
-    };
+/// Measures a finding's old rate with the programs recorded with it, if this host can replay them.
+fn measure_recorded(path: &Path, workers: Workers, time: TimeBudget) -> CommandResult<Option<Reproduction>> {
+    let Some(manifest) = replayable_manifest(path) else { return Ok(None) };
     let original = SavedRun::load(path).map_err(CommandError::Usage)?;
-    inputs::with_recorded(manifest, || measure(&original, &mut workers.pool(), u64::MAX, time))?.map(Some)
+    inputs::with_recorded(manifest, || measure(&original, &mut workers.pool(), UNLIMITED_RUNS, time))?
+        .map(Some)
 }
 
 impl Verification {
-    /// Returns the overall verdict of `replay`. If the replayed run itself has another failure, which
-    /// was not known, the verdict is at least as severe as that failure's.
+    /// Returns the verdict of `replay`, which is at least as severe as any failure of its run that is not accepted.
     pub(super) fn verdict(&self, replayed: &RunResult) -> Verdict {
         let verdict = match &self.answer {
             FixStatus::StillFails { finding, .. } => {
@@ -141,9 +136,8 @@ impl Verification {
             | FixStatus::Undecided { .. }
             | FixStatus::Unchanged { .. } => Verdict::Undecided,
         };
-        let others =
-            replayed.failures.iter().filter(|it| it.verdict.is_failure() && !replayed.rules.knows(it));
-        others.map(|it| it.verdict).fold(verdict, Verdict::max)
+        let is_new = |failure: &&Failure| failure.verdict.is_failure() && !replayed.rules.knows(failure);
+        replayed.failures.iter().filter(is_new).map(|failure| failure.verdict).fold(verdict, Verdict::max)
     }
 
     pub(super) fn text(&self) -> String {
@@ -153,22 +147,17 @@ impl Verification {
 
     fn answer_text(&self) -> String {
         let answer = &self.answer;
-        if let Some(outcome) = answer.finding().and_then(|fresh| fresh.expected.as_ref()) {
-            return match &self.file {
-                Some(file) => {
-                    format!("{answer}\n{}", report::failure(outcome, &shell_word(&file.to_string_lossy())))
-                }
-                None => format!("{answer}\n  {}", report::titles(outcome)),
-            };
+        if let Some(outcome) = answer.finding().and_then(|finding| finding.expected.as_ref()) {
+            let Some(file) = &self.file else { return format!("{answer}\n  {}", report::titles(outcome)) };
+            return format!("{answer}\n{}", report::failure(outcome, &shell_word(&file.to_string_lossy())));
         }
-        match answer {
-            FixStatus::Undecided { needed: None, .. } => {
-                format!("{answer};\n  --tries N accepts N passing runs")
-            }
+        let advice = match answer {
+            FixStatus::Undecided { needed: None, .. } => "--tries N accepts N passing runs",
             FixStatus::Undecided { .. } => {
-                format!("{answer};\n  the others had no verdict or other failures, or --time was too short")
+                "the others had no verdict or other failures, or --time was too short"
             }
-            _ => answer.to_string(),
-        }
+            _ => return answer.to_string(),
+        };
+        format!("{answer};\n  {advice}")
     }
 }

@@ -7,10 +7,11 @@ use std::time::Duration;
 use clap::Args;
 use stormglass_sim::Seed;
 
+use super::programs::millis;
 use super::progress::Progress;
 use super::publish::{CI, OUTPUT, PublishOptions, ReportOptions};
 use super::second_run::story_files_repeat;
-use super::{CommandResult, args, missing_inputs, select};
+use super::{args, missing_inputs, select};
 use crate::campaign::{
     Campaign, CampaignEvent, CampaignPlan, CampaignResult, KnownFailures, Schedules, Shard, Workers, build,
     shard_of_environment,
@@ -21,17 +22,17 @@ use crate::report::{self, Overview, VerdictCounts};
 use crate::run::Catalog;
 use crate::run::inputs::changes::hash_of_variables;
 use crate::support::{
-    CommandError, WIDTH, counted, duration, interrupt, print_line, print_note, real_time, shell_word, wrapped,
+    CommandError, CommandResult, WIDTH, counted, duration, interrupt, print_line, print_note, real_time,
+    shell_word, wrapped,
 };
 
 /// The number of seeds per story without `--seeds` and `--time`.
-const SEEDS: u64 = 1000;
+const DEFAULT_SEEDS: u64 = 1000;
 
 /// A campaign warns if it estimates that more than this much time remains.
-const LONG: Duration = Duration::from_secs(600);
+const LONG_WAIT: Duration = Duration::from_secs(600);
 
-/// The heading of the options that change how runs are generated.
-const SEARCH: &str = "Search";
+const SEARCH_HEADING: &str = "Search";
 
 /// The options of a campaign.
 #[derive(Args, Default)]
@@ -64,20 +65,15 @@ pub struct FuzzCommand {
     /// Continue an interrupted campaign
     ///
     /// STATE selects one of several campaigns in the --findings folder.
-    #[arg(
-        long,
-        value_name = "STATE",
-        num_args = 0..=1,
-        require_equals = true,
-        conflicts_with_all = ["stories", "seeds", "time", "cpu", "from", "bug", "schedule", "strategy", "setting", "shard", "corpus"]
-    )]
+    #[arg(long, value_name = "STATE", num_args = 0..=1, require_equals = true)]
+    #[arg(conflicts_with_all = ["stories", "seeds", "time", "cpu", "from", "bug", "schedule", "strategy", "setting", "shard", "corpus"])]
     resume: Option<Option<PathBuf>>,
     /// Order of events: random, fifo, pos or pctcp3. With portfolio, the seed chooses
-    #[arg(long, value_name = "NAME", default_value = "portfolio", help_heading = SEARCH, hide_short_help = true)]
+    #[arg(long, value_name = "NAME", default_value = "portfolio", help_heading = SEARCH_HEADING, hide_short_help = true)]
     schedule: Schedules,
     /// Fault strategies, separated by commas: walk, episodes, events, elections, rotation or catch-up. NAME=N changes
     /// one weight of the default mix instead
-    #[arg(long, value_name = "NAMES", default_value = "mixed", help_heading = SEARCH, hide_short_help = true)]
+    #[arg(long, value_name = "NAMES", default_value = "mixed", help_heading = SEARCH_HEADING, hide_short_help = true)]
     strategy: StrategyMix,
     #[command(flatten)]
     pins: PinnedSettings,
@@ -106,11 +102,10 @@ pub struct FuzzCommand {
 fn seed_count(text: &str) -> Result<u64, String> {
     let range = ["..=", "..", "-"].into_iter().find_map(|separator| {
         let (first, end) = text.split_once(separator)?;
-        let count = end.parse::<u64>().ok()?.checked_sub(first.parse().ok()?)?;
-        Some(format!(
-            "; for this range, write --from {first} --seeds {}",
-            count.checked_add((separator != "..").into())?
-        ))
+        let is_inclusive = separator != "..";
+        let count =
+            end.parse::<u64>().ok()?.checked_sub(first.parse().ok()?)?.checked_add(is_inclusive.into())?;
+        Some(format!("; for this range, write --from {first} --seeds {count}"))
     });
     text.parse().map_err(|_| format!("expected the number of seeds{}", range.unwrap_or_default()))
 }
@@ -124,52 +119,45 @@ impl FuzzCommand {
         reports: ReportOptions,
         workers: Workers,
     ) -> Self {
-        Self {
-            from: Some(from),
-            seeds: Some(seeds),
-            findings,
-            publish: reports.into(),
-            workers,
-            ..Self::default()
-        }
+        let publish = reports.into();
+        Self { from: Some(from), seeds: Some(seeds), findings, publish, workers, ..Self::default() }
     }
 
-    /// Runs the campaign and reports its result, even if it ends early.
+    /// Starts or resumes the campaign, replays the corpus, runs the seeds, and checks that story files are deterministic.
+    /// Then reports the result, even if an error or Ctrl-C has ended the campaign early.
     pub fn execute(mut self, stories: &Catalog) -> CommandResult {
         self.refuse_story_as_output(stories)?;
-        // The known failures are those of `--known`, and those that the stories list themselves.
-        let known = stories
-            .iter()
-            .fold(self.publish.reports.known()?.unwrap_or_default(), KnownFailures::with_those_of);
-        let earlier = self.publish.earlier()?;
-        // A corpus that does not exist yet is skipped, with this warning.
-        let no_corpus = self.corpus.as_deref().map_or(Ok(None), missing_inputs::missing_corpus)?;
-        self.corpus.take_if(|_| no_corpus.is_some());
-        let plan = self.resume.is_none().then(|| self.plan(stories)).transpose()?;
+        // *Known* failures do not fail the campaign. They come from `--known`, and from the stories themselves.
+        let listed = self.publish.reports.known_failures()?.unwrap_or_default();
+        let known = stories.iter().fold(listed, KnownFailures::with_those_of);
+        let earlier = self.publish.earlier_result()?;
+        let corpus_warning = self.corpus.as_deref().map_or(Ok(None), missing_inputs::missing_corpus)?;
+        if corpus_warning.is_some() {
+            self.corpus = None;
+        }
+        let plan = if self.resume.is_none() { Some(self.plan(stories)?) } else { None };
         let _signals = interrupt::catch();
         let mut campaign = self.open(plan, stories)?;
 
-        let mut corpus = None;
-        let repeats = self
-            .run(&mut campaign, &known, &mut corpus)
+        let mut corpus_counts = None;
+        let is_deterministic = self
+            .run(&mut campaign, &known, &mut corpus_counts)
             .and_then(|()| story_files_repeat(stories, self.workers, &campaign));
-        let result = self.result(&campaign, &known, &repeats).with_unreached(stories);
+        let result = self.result(&campaign, &known, &is_deterministic).with_unreached(stories);
         // After an error before the first run, there is nothing to report or to resume.
         let is_empty = result.stories.iter().all(|tally| tally.is_untried()) && interrupt::signal().is_none();
-        let ending = match repeats {
-            Err(error) if is_empty => {
-                campaign.remove_state()?;
-                return Err(error);
-            }
-            repeats => repeats.map(drop),
-        };
+        let ending = is_deterministic.map(drop);
+        if is_empty && let Err(error) = ending {
+            campaign.remove_state()?;
+            return Err(error);
+        }
 
         let chosen = campaign.stories()?;
         let mut overview = Overview::new(&result, &chosen, Some(campaign.folder()));
-        overview.corpus = corpus;
+        overview.corpus = corpus_counts;
         overview.timer = Some(campaign.timer());
         overview.resume = ending.is_err().then(|| self.resume_command(&campaign));
-        overview.warnings.extend(no_corpus);
+        overview.warnings.extend(corpus_warning);
         earlier.add_to(&mut overview);
         let measure = || {
             if ending.is_ok()
@@ -189,18 +177,14 @@ impl FuzzCommand {
     }
 
     /// Fails for `fuzz --json STORY`, which would run other stories and write a file with the story's name.
-    fn refuse_story_as_output(&self, stories: &Catalog) -> Result<(), CommandError> {
+    fn refuse_story_as_output(&self, stories: &Catalog) -> CommandResult<()> {
         let Some(name) = self.publish.json.as_deref().and_then(|path| path.to_str()) else { return Ok(()) };
-        let is_alone = self.stories.is_empty() && self.resume.is_none();
+        let has_no_story = self.stories.is_empty() && self.resume.is_none();
         let spelled = name.replace('-', "_");
-        // A full name is always refused. A file, a system or a prefix is refused only if no story was given.
-        let is_story = names_story_file(name) && is_alone
-            || stories.iter().any(|story| {
-                let is_prefix =
-                    story.system() == spelled || name.contains('/') && story.name().starts_with(&spelled);
-                story.name() == spelled || is_alone && is_prefix
-            });
-        if !is_story {
+        let is_full_name = stories.iter().any(|story| story.name() == spelled);
+        let is_system = stories.iter().any(|story| story.system() == spelled);
+        let is_prefix = name.contains('/') && stories.iter().any(|story| story.name().starts_with(&spelled));
+        if !(is_full_name || (has_no_story && (names_story_file(name) || is_system || is_prefix))) {
             return Ok(());
         }
         let name = shell_word(name);
@@ -211,16 +195,17 @@ impl FuzzCommand {
         )))
     }
 
-    /// Returns the result so far. `repeats` says whether a seed gave the same run twice, or why the campaign has
-    /// ended early.
+    /// Returns the result so far. If `is_deterministic` is an error, that has ended the campaign early.
     fn result(
         &self,
         campaign: &Campaign,
         known: &KnownFailures,
-        repeats: &Result<bool, CommandError>,
+        is_deterministic: &CommandResult<bool>,
     ) -> CampaignResult {
-        let result = match repeats {
-            Ok(repeats) => CampaignResult { is_nondeterministic: !repeats, ..campaign.result() },
+        let result = match is_deterministic {
+            Ok(is_deterministic) => {
+                CampaignResult { is_nondeterministic: !is_deterministic, ..campaign.result() }
+            }
             Err(error) => campaign.result().ended_early(error.to_string()),
         };
         let mut result = result.accepting(known);
@@ -242,7 +227,7 @@ impl FuzzCommand {
 
     /// Starts or resumes the campaign. Repeating a command line that has `--from` resumes it just as `--resume` does,
     /// so that a requeued job continues its work.
-    fn open(&self, plan: Option<CampaignPlan>, stories: &Catalog) -> Result<Campaign, CommandError> {
+    fn open(&self, plan: Option<CampaignPlan>, stories: &Catalog) -> CommandResult<Campaign> {
         let mut campaign = match plan {
             Some(plan) => Campaign::start(&self.findings, plan, self.corpus.clone(), stories)?,
             None => Campaign::resume(&self.findings, self.resume.clone().flatten().as_deref(), stories)?,
@@ -262,7 +247,7 @@ impl FuzzCommand {
         Ok(campaign)
     }
 
-    fn plan(&self, stories: &Catalog) -> Result<CampaignPlan, CommandError> {
+    fn plan(&self, stories: &Catalog) -> CommandResult<CampaignPlan> {
         let chosen = select::stories(stories, &self.stories)?;
         let chosen = select::with_bug(stories, chosen, self.bug.as_deref())?;
         if self.publish.coverage.is_some() && !stormglass_sim::process::probes::ARE_SUPPORTED {
@@ -279,14 +264,13 @@ impl FuzzCommand {
         }
         let from = self.from.unwrap_or_else(|| Seed::fresh().0);
         let names: Vec<String> = chosen.iter().map(|story| story.name().to_owned()).collect();
-        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Ok(CampaignPlan {
             stormglass: build().into(),
             programs: stories.common_hash(&names),
             variables: hash_of_variables(&names),
             stories: names,
             from,
-            seeds: self.seeds.or(if self.time.or(self.cpu).is_some() { None } else { Some(SEEDS) }),
+            seeds: self.seeds.or(if self.time.or(self.cpu).is_some() { None } else { Some(DEFAULT_SEEDS) }),
             time_ms: self.time.map(millis),
             cpu_budget_ms: self.cpu.map(millis),
             shard,
@@ -299,7 +283,7 @@ impl FuzzCommand {
     }
 
     /// Returns the shard to run, taken from `--shard` or else from environment variables.
-    fn shard(&self) -> Result<Option<Shard>, CommandError> {
+    fn shard(&self) -> CommandResult<Option<Shard>> {
         if self.shard.is_some() {
             return Ok(self.shard);
         }
@@ -312,55 +296,54 @@ impl FuzzCommand {
     }
 
     /// Runs the corpus and the seeds, and prints new failures and the progress. If the corpus passes, its counts go to
-    /// `clean_corpus`, for the last line.
+    /// `corpus_counts`, for the last line.
     fn run(
         &self,
         campaign: &mut Campaign,
         known: &KnownFailures,
-        clean_corpus: &mut Option<String>,
-    ) -> Result<(), CommandError> {
+        corpus_counts: &mut Option<String>,
+    ) -> CommandResult<()> {
         let pool = &mut self.workers.pool();
-        let stop = Cell::new(false);
-        let print = |outcome: &RunResult, replay: &str| {
-            if self.fail_fast && outcome.failures.first().is_some_and(|it| it.verdict.is_failure()) {
-                stop.set(true);
+        let must_stop = Cell::new(false);
+        let report_failure = |outcome: &RunResult, replay: &str| {
+            if self.fail_fast && outcome.failures.first().is_some_and(|failure| failure.verdict.is_failure())
+            {
+                must_stop.set(true);
             }
             print_line(&report::failure(outcome, replay))
         };
         let is_verbose = self.publish.reports.verbose;
         let folder = campaign.prepare_corpus(is_verbose);
         let mut has_failed = false;
-        let counts = campaign.run_corpus(pool, known, &mut |event| match event {
-            CampaignEvent::Failure(outcome, replay) => {
-                has_failed = true;
-                print(outcome, replay)
-            }
-            CampaignEvent::Counted(..) => Ok(()),
+        let counts = campaign.run_corpus(pool, known, &mut |event| {
+            let CampaignEvent::Failure(outcome, replay) = event else { return Ok(()) };
+            has_failed = true;
+            report_failure(outcome, replay)
         })?;
-        match folder.zip(counts) {
-            Some((folder, counts)) if has_failed || is_verbose || counts.len() > WIDTH / 2 => {
+        if let (Some(folder), Some(counts)) = (folder, counts) {
+            if has_failed || is_verbose || counts.len() > WIDTH / 2 {
                 print_line(&wrapped(&format!("--corpus {}: {counts}", folder.display()), 0))?;
+            } else {
+                *corpus_counts = Some(counts);
             }
-            corpus => *clean_corpus = corpus.map(|(_, counts)| counts),
         }
+
         campaign.rehearse(pool, known, report::titles)?;
         let plan = campaign.plan();
         // Only a campaign without a time budget needs an estimate of its duration.
         let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
-        let progress = Progress::of_campaign(plan.total().filter(|_| awaits_estimate), is_verbose);
+        let progress = Progress::of_campaign(if awaits_estimate { plan.total() } else { None }, is_verbose);
         progress.skip(campaign.done());
-        campaign.run(pool, known, &stop, &mut |event| match event {
-            CampaignEvent::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
+        campaign.run(pool, known, &must_stop, &mut |event| match event {
+            CampaignEvent::Failure(outcome, replay) => progress.aside(|| report_failure(outcome, replay)),
             CampaignEvent::Counted(tallies) => {
                 progress.step_and(|| format!("{} failed", VerdictCounts::of(tallies).failed));
-
                 if awaits_estimate && let Some(left) = progress.time_left() {
                     awaits_estimate = false;
-                    if left > LONG {
-                        let text = format!(
-                            "warning: this will take about {}; Ctrl-C keeps the results so far",
-                            real_time(left)
-                        );
+                    if left > LONG_WAIT {
+                        let left = real_time(left);
+                        let text =
+                            format!("warning: this will take about {left}; Ctrl-C keeps the results so far");
                         progress.aside(|| print_note(text));
                     }
                 }
@@ -368,7 +351,9 @@ impl FuzzCommand {
             }
         })?;
         drop(progress);
-        pool.costs().describe().filter(|_| is_verbose).into_iter().for_each(print_note);
+        if is_verbose && let Some(costs) = pool.costs().describe() {
+            print_note(costs);
+        }
         Ok(())
     }
 }

@@ -10,12 +10,14 @@ use super::synonyms;
 use crate::report;
 use crate::support::{print_note, shell_word};
 
+pub(super) const NEEDS_STORY: &str = "needs a story: a TOML file, or a name from `list`";
+
 /// The commands whose options people confuse.
 const RELATED: [&str; 3] = ["run", "replay", "fuzz"];
 
+/// The arguments of the command line, from the subcommand on.
 static TYPED: OnceLock<Vec<String>> = OnceLock::new();
 
-/// Keeps the arguments of the command line, from the subcommand on.
 pub(super) fn remember(words: &[OsString]) {
     TYPED.get_or_init(|| words.iter().map(|word| word.to_string_lossy().into_owned()).collect());
 }
@@ -26,8 +28,14 @@ pub(super) fn typed() -> &'static [String] {
 
 /// Returns a line with a command to try, after a line break.
 pub(super) fn suggestion(words: &[String]) -> String {
-    let words = Vec::from_iter(words.iter().map(|word| shell_word(word)));
+    let words: Vec<String> = words.iter().map(|word| shell_word(word)).collect();
     format!("\n  try:     {}", report::command(&words.join(" ")))
+}
+
+/// Suggests the command as it was typed, but with `new` in place of the word `old`.
+pub(super) fn suggestion_replacing(old: &str, new: &str) -> String {
+    let replace = |word: &String| if word == old { new.to_owned() } else { word.clone() };
+    suggestion(&typed().iter().map(replace).collect::<Vec<_>>())
 }
 
 /// Says what `fuzz --timeout` does, since other tools end the whole campaign with it.
@@ -49,40 +57,39 @@ pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> 
     let unknown = error.get(ContextKind::InvalidArg)?.to_string();
     if error.kind() == ErrorKind::MissingRequiredArgument && unknown == "<RUN>" && !arguments.is_empty() {
         words.insert(1, "STORY".to_owned());
-        return Some(format!(
-            "{name} needs a story: a TOML file, or a name from `list`{}",
-            suggestion(&words)
-        ));
+        return Some(format!("{name} {NEEDS_STORY}{}", suggestion(&words)));
     }
     if error.kind() != ErrorKind::UnknownArgument {
         return None;
     }
-    // The values of these options are positional. For any other option, look for a synonym, and then for a related
-    // command that has it.
+    // The values of these options are positional.
     if ["--story", "--system", "--finding", "--file"].contains(&&*unknown) {
         words.remove(words.iter().position(|word| *word == unknown)?);
     } else if let Some(replaced) = synonyms::replace_option(root.find_subcommand(name)?, &unknown, &words) {
         words = replaced;
     } else {
-        let fits = |other: &&Command| arguments.iter().all(|word| accepts(other, word));
-        let others = RELATED.iter().filter(|other| RELATED.contains(&&**name) && *other != name);
-        others
-            .filter_map(|other| root.find_subcommand(other))
-            .find(fits)?
-            .get_name()
-            .clone_into(&mut words[0]);
+        words[0] = related_command(root, name, arguments)?.to_owned();
     }
     Some(format!("{} has no option {}{}", shell_word(name), shell_word(&unknown), suggestion(&words)))
+}
+
+/// Returns a command that people confuse with `name`, and that has all options among `arguments`.
+fn related_command(root: &Command, name: &str, arguments: &[String]) -> Option<&'static str> {
+    if !RELATED.contains(&name) {
+        return None;
+    }
+    let fits = |command: &Command| arguments.iter().all(|word| accepts(command, word));
+    RELATED.into_iter().find(|other| *other != name && root.find_subcommand(other).is_some_and(fits))
 }
 
 /// Returns whether a word is one of the command's options, or no option at all.
 fn accepts(command: &Command, word: &str) -> bool {
     let Some(option) = word.strip_prefix('-').filter(|rest| !rest.is_empty()) else { return true };
-    let is_it = |arg: &Arg| match option.strip_prefix('-').and_then(|long| long.split('=').next()) {
+    let is_named = |arg: &Arg| match option.strip_prefix('-').and_then(|long| long.split('=').next()) {
         Some(long) => {
             arg.get_long() == Some(long) || arg.get_all_aliases().is_some_and(|all| all.contains(&long))
         }
         None => arg.get_short() == option.chars().next(),
     };
-    command.get_arguments().any(is_it)
+    command.get_arguments().any(is_named)
 }

@@ -37,7 +37,6 @@ const EXAMPLES: &str = "  Replay a seed, and understand a failure
     stormglass check ops.jsonl --model kv --level sequential
 ";
 
-/// Examples at the end of the help of single commands.
 const COMMAND_EXAMPLES: [[&str; 2]; 3] = [
     ["run", "  stormglass run story.toml\n  stormglass run raft --seed 42 --logs"],
     [
@@ -47,8 +46,7 @@ const COMMAND_EXAMPLES: [[&str; 2]; 3] = [
     ["shrink", "  stormglass shrink findings/NAME.json\n  stormglass shrink story.toml:42 -o small.json"],
 ];
 
-/// Turns `help maelstrom …` into `maelstrom help …`. That command parses its own arguments, so only
-/// it can describe them.
+/// Turns `help maelstrom …` into `maelstrom help …`, because that command parses its own arguments.
 pub(super) fn forwarded(mut arguments: Vec<OsString>) -> Vec<OsString> {
     if arguments.starts_with(&["help".into(), "maelstrom".into()]) {
         arguments.swap(0, 1);
@@ -59,17 +57,14 @@ pub(super) fn forwarded(mut arguments: Vec<OsString>) -> Vec<OsString> {
 /// Replaces clap's single list of the subcommands.
 pub(super) fn grouped(mut command: Command) -> Command {
     let style = *command.get_styles().get_header();
-    let section = |title: &str, lines: String| match lines.is_empty() {
-        true => lines,
-        false => format!("{style}{title}:{style:#}\n{lines}\n"),
+    let section = |title: &str, lines: String| {
+        if lines.is_empty() { lines } else { format!("{style}{title}:{style:#}\n{lines}\n") }
     };
     let line = |it: &Command| format!("  {:<13}{}\n", it.get_name(), it.get_about().unwrap_or_default());
     let mut text = String::new();
     for (title, names) in GROUPS {
-        text += &section(
-            title,
-            names.iter().filter_map(|name| command.find_subcommand(name)).map(line).collect(),
-        );
+        let commands = names.iter().filter_map(|name| command.find_subcommand(name));
+        text += &section(title, commands.map(line).collect());
     }
     let is_other =
         |it: &&Command| !it.is_hide_set() && GROUPS.iter().all(|(_, names)| !names.contains(&it.get_name()));

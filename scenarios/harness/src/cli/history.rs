@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::Value;
 
-use super::html::repeat_with_trace;
 use super::output::{output_file, write_output};
+use super::single_run::repeat_with_trace;
 use crate::campaign::{Limits, RunRequest};
-use crate::support::{CommandError, FileKind, HISTORY_HEADER};
+use crate::support::{CommandError, CommandResult, FileKind, HISTORY_HEADER};
 
 #[derive(Args)]
 pub(super) struct HistoryExport {
@@ -18,11 +18,10 @@ pub(super) struct HistoryExport {
 }
 
 impl HistoryExport {
-    /// Repeats the run to get its history, if that is wanted.
-    pub(super) fn write(&self, request: &RunRequest, limits: Limits) -> Result<(), CommandError> {
+    /// Repeats the run to get its history, if `--history` is given.
+    pub(super) fn write(&self, request: &RunRequest, limits: Limits) -> CommandResult<()> {
         let Some(path) = &self.history else { return Ok(()) };
-        let (_, trace) =
-            repeat_with_trace(RunRequest { traces_history: true, ..request.clone() }, limits, None)?;
+        let (_, trace) = repeat_with_trace(RunRequest { traces_history: true, ..request.clone() }, limits)?;
         // With `traces_history`, the last line of the trace holds the history.
         let last: Option<Value> =
             trace.and_then(|trace| serde_json::from_str(trace.lines().next_back()?).ok());

@@ -4,10 +4,10 @@ use clap::Args;
 use owo_colors::OwoColorize;
 use serde::Serialize;
 
-use super::{CommandResult, select};
+use super::select;
 use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::{print_json, print_line, wrapped};
+use crate::support::{CommandResult, print_json, print_line, wrapped};
 
 #[derive(Args)]
 pub(crate) struct ListCommand {
@@ -33,18 +33,13 @@ impl ListCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let chosen = select::stories(stories, &self.stories)?;
         if self.json {
-            let lines: Vec<ListedStory<'_>> = chosen.iter().map(|story| line(story)).collect();
-            print_json(&lines)?;
+            print_json(&chosen.into_iter().map(json_entry).collect::<Vec<_>>())?;
             return Ok(0);
         }
         let mut text = String::new();
         for story in chosen {
-            text.push_str(&format!(
-                "{}{}\n{}\n",
-                story.name().bold(),
-                if story.is_main { " (main story)" } else { "" },
-                wrapped(story.claim(), 2)
-            ));
+            let remark = if story.is_main { " (main story)" } else { "" };
+            text += &format!("{}{remark}\n{}\n", story.name().bold(), wrapped(story.claim(), 2));
             if !story.bugs().is_empty() {
                 text += &(wrapped(&format!("catches: {}", story.bugs().join(", ")), 2) + "\n");
             }
@@ -57,7 +52,7 @@ impl ListCommand {
     }
 }
 
-fn line(story: &Story) -> ListedStory<'_> {
+fn json_entry(story: &Story) -> ListedStory<'_> {
     ListedStory {
         story: story.name(),
         system: story.system(),

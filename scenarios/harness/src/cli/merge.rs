@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::CommandResult;
 use super::output::input_file;
 use super::publish::PublishOptions;
 use crate::campaign::{ShardResult, Workers, merge};
 use crate::report::Overview;
 use crate::story::Story;
+use crate::support::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct MergeCommand {
@@ -30,15 +30,15 @@ impl MergeCommand {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
         // Do not let `--json` overwrite the result of a shard.
         self.publish.json.as_deref().map_or(Ok(()), ShardResult::refuse_as_output)?;
-        let parts =
+        let shards =
             self.files.iter().map(|path| ShardResult::load(path)).collect::<Result<Vec<ShardResult>, _>>()?;
         // `with_unreached` adds what no run of any shard has reached.
-        let mut result = merge(&parts, self.mixed_builds)?.with_unreached(stories);
-        if let Some(known) = self.publish.reports.known()? {
+        let mut result = merge(&shards, self.mixed_builds)?.with_unreached(stories);
+        if let Some(known) = self.publish.reports.known_failures()? {
             result = result.accepting(&known);
         }
         self.publish.check_coverage(&result.plan)?;
-        let earlier = self.publish.earlier()?;
+        let earlier = self.publish.earlier_result()?;
         let mut overview = Overview::new(&result, stories, None);
         earlier.add_to(&mut overview);
         self.publish.publish(&overview, stories, Workers::default(), || {})

@@ -27,7 +27,7 @@ pub(crate) mod progress;
 pub(crate) mod publish;
 mod rehearse;
 mod replay;
-pub(crate) mod run;
+mod run;
 mod run_name;
 pub(crate) mod run_text;
 pub(crate) mod save_failure;
@@ -35,6 +35,7 @@ pub(crate) mod search;
 pub(crate) mod second_run;
 mod select;
 mod shrink;
+mod single_run;
 pub(crate) mod subject;
 mod synonyms;
 mod trace_diff;
@@ -99,10 +100,9 @@ enum Command {
 impl Harness {
     /// Runs the subcommand that clap has parsed.
     pub fn execute(matches: &ArgMatches, stories: &Catalog) -> CommandResult {
-        match Harness::from_arg_matches(matches)
-            .map_err(|error| CommandError::usage(error.to_string()))?
-            .command
-        {
+        let harness =
+            Harness::from_arg_matches(matches).map_err(|error| CommandError::usage(error.to_string()))?;
+        match harness.command {
             Command::List(list) => list.execute(stories),
             Command::Run(run) => run.execute(stories),
             Command::Fuzz(fuzz) => fuzz.execute(stories),
@@ -123,42 +123,40 @@ impl Harness {
 
 /// Runs a command line of a test program that has no front ends.
 pub fn test_command(stories: Vec<Story>, arguments: &[OsString]) -> CommandResult {
-    let matches = parse_words(Harness::command(), arguments);
-    matches.map_or_else(Ok, |matches| Harness::execute(&matches, &Catalog::new(stories)))
+    match parse_words(Harness::command(), arguments) {
+        Ok(matches) => Harness::execute(&matches, &Catalog::new(stories)),
+        Err(exit_code) => Ok(exit_code),
+    }
 }
 
 /// Parses these arguments, as [`parse`] does those of the process.
 pub fn parse_words(command: clap::Command, arguments: &[OsString]) -> Result<ArgMatches, u8> {
-    parse_after(command.no_binary_name(true), None, arguments.to_vec())
+    parse_all(command.no_binary_name(true), None, arguments.to_vec())
 }
 
 /// Parses the command line. If clap has printed a message instead, returns the exit code.
 pub fn parse(command: clap::Command) -> Result<ArgMatches, u8> {
     let mut words = crate::support::os::arguments();
     let program = words.next();
-    parse_after(command, program, words.collect())
+    parse_all(command, program, words.collect())
 }
 
-fn parse_after(
-    command: clap::Command,
-    program: Option<OsString>,
-    words: Vec<OsString>,
-) -> Result<ArgMatches, u8> {
+/// Parses the `words` after the program's name. For a likely mistake, suggests a correction in place of clap's error.
+fn parse_all(root: clap::Command, program: Option<OsString>, words: Vec<OsString>) -> Result<ArgMatches, u8> {
     guess::remember(&words);
-    let mut command = help::grouped(command);
-    let parsed = command.try_get_matches_from_mut(program.into_iter().chain(help::forwarded(words)));
-    parsed.inspect(|_| guess::warn_of_timeout()).map_err(|error| match guess::correction(&command, &error) {
-        Some(text) => {
-            print_note(text);
-            USAGE
+    let mut command = help::grouped(root);
+    let error = match command.try_get_matches_from_mut(program.into_iter().chain(help::forwarded(words))) {
+        Ok(matches) => {
+            guess::warn_of_timeout();
+            return Ok(matches);
         }
-        None => print_message(error),
-    })
-}
-
-/// Prints what clap has to say, and returns the exit code.
-fn print_message(error: clap::Error) -> u8 {
-    // Ignore the error, because the output stream may be closed.
+        Err(error) => error,
+    };
+    if let Some(text) = guess::correction(&command, &error) {
+        print_note(text);
+        return Err(USAGE);
+    }
+    // The stream may be closed. For clap, `--help` and `--version` are errors too, but go to stdout.
     _ = error.print();
-    if error.use_stderr() { USAGE } else { 0 }
+    Err(if error.use_stderr() { USAGE } else { 0 })
 }

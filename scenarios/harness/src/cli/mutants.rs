@@ -1,4 +1,7 @@
-//! `stormglass mutants`: parses and prints; the search itself is [`crate::campaign::mutants`].
+//! `stormglass mutants`: mutation testing. A *mutant* is a small change of the code under test that a story should notice.
+//!
+//! The command rebuilds this program with all mutants, each of which a run can switch on, and executes that build with
+//! the same arguments. There it tries the mutants with [`crate::campaign::mutants`], and prints the result.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -11,7 +14,7 @@ use serde_json::json;
 
 use super::output::{output_file, write_output};
 use super::progress::Progress;
-use super::{CommandResult, args, select};
+use super::{args, select};
 use crate::campaign::mutants::{
     CATALOGUE, Mutant, MutantList, MutantReport, SavedResults, SurveyRun, markdown, survey, text, trials,
 };
@@ -20,9 +23,8 @@ use crate::run::Catalog;
 use crate::story::Story;
 use crate::support::os::{self, FileId};
 use crate::support::test_program::TestProgram;
-use crate::support::{CommandError, FileKind, from_bytes, print_line, print_note};
+use crate::support::{CommandError, CommandResult, FileKind, from_bytes, print_line, print_note};
 
-/// The program that builds mutants.
 const BUILDER: &str = "stormglass-mutants";
 
 #[derive(Args)]
@@ -55,13 +57,8 @@ pub(crate) struct MutantsCommand {
     #[arg(long, value_name = "N", help_heading = "Mutants")]
     sample: Option<usize>,
     /// Try only the mutant with this number
-    #[arg(
-        long,
-        value_name = "NUMBER",
-        conflicts_with = "sample",
-        help_heading = "Mutants",
-        hide_short_help = true
-    )]
+    #[arg(long, value_name = "NUMBER", conflicts_with = "sample")]
+    #[arg(help_heading = "Mutants", hide_short_help = true)]
     only: Option<u32>,
     /// Try shard I of N of the mutants
     #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard, help_heading = "Mutants", hide_short_help = true)]
@@ -73,13 +70,8 @@ pub(crate) struct MutantsCommand {
     #[arg(long, help_heading = "Build", hide_short_help = true)]
     no_default_features: bool,
     /// Folder for the results so far, so that an interrupted command resumes
-    #[arg(
-        long,
-        value_name = "DIR",
-        default_value = "findings",
-        help_heading = "Output",
-        hide_short_help = true
-    )]
+    #[arg(long, value_name = "DIR", default_value = "findings")]
+    #[arg(help_heading = "Output", hide_short_help = true)]
     findings: PathBuf,
     /// Print the result as JSON, or write it to FILE
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-",
@@ -92,17 +84,24 @@ pub(crate) struct MutantsCommand {
     workers: Workers,
 }
 
+/// The builder's answer: the program with mutants, and the file that lists them.
+#[derive(Deserialize)]
+struct MutantBuild {
+    program: PathBuf,
+    catalogue: PathBuf,
+}
+
 impl MutantsCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let chosen = select::stories(stories, &self.stories)?;
         // This environment variable is set only for the build with mutants, and names the file that lists them.
         match std::env::var_os(CATALOGUE) {
             Some(catalogue) => self.search(&chosen, MutantList::load(Path::new(&catalogue))?),
-            None => Err(self.build_and_continue()),
+            None => self.build_and_execute(),
         }
     }
 
-    /// Tries the mutants of this program.
+    /// First *surveys* which mutants each seed reaches, with none switched on. Then tries each mutant with those seeds.
     fn search(self, stories: &[&Story], catalogue: MutantList) -> CommandResult {
         if catalogue.mutants.is_empty() {
             print_line("no mutants: these lines have nothing to change")?;
@@ -118,30 +117,30 @@ impl MutantsCommand {
         drop(progress);
 
         let (mutants, untried) = self.chosen(catalogue.mutants, &surveyed)?;
-        let part = (self.only, self.sample, self.shard);
-        let what = format!("{names:?} {from} {seeds} {runs} {schedule} {part:?}");
-        let mut saved = SavedResults::open(&self.findings, &what)?;
+        // An interrupted command resumes only with the same options.
+        let selection = (self.only, self.sample, self.shard);
+        let options = format!("{names:?} {from} {seeds} {runs} {schedule} {selection:?}");
+        let mut saved = SavedResults::open(&self.findings, &options)?;
         if saved.count() > 0 {
             print_note(format!("continues after {} mutants", saved.count()));
         }
         let progress = Progress::new(Some(mutants.len() as u64));
         let mut pool = self.workers.pool();
         let step = |count| (0..count).for_each(|_| progress.step());
-        let most = usize::try_from(runs).unwrap_or(usize::MAX);
-        let mutants = trials(&mut pool, mutants, &surveyed, most, &mut saved, &step)?;
+        let max_runs = usize::try_from(runs).unwrap_or(usize::MAX);
+        let mutants = trials(&mut pool, mutants, &surveyed, max_runs, &mut saved, &step)?;
         drop(progress);
 
-        let (uncompilable, unchanged) = (catalogue.uncompilable, catalogue.unchanged);
         let report = MutantReport {
             format: 1,
             stormglass: build().into(),
             stories: names,
             from,
             seeds,
-            runs: most,
+            runs: max_runs,
             schedule,
-            uncompilable,
-            unchanged,
+            uncompilable: catalogue.uncompilable,
+            unchanged: catalogue.unchanged,
             untried,
             mutants,
         };
@@ -158,11 +157,7 @@ impl MutantsCommand {
 
     /// Applies `--only`, `--shard` and `--sample`. Returns the remaining mutants, including those that no run reaches,
     /// and the number that the sample left out.
-    fn chosen(
-        &self,
-        mut mutants: Vec<Mutant>,
-        runs: &[SurveyRun],
-    ) -> Result<(Vec<Mutant>, usize), CommandError> {
+    fn chosen(&self, mut mutants: Vec<Mutant>, runs: &[SurveyRun]) -> CommandResult<(Vec<Mutant>, usize)> {
         if let Some(number) = self.only {
             mutants.retain(|mutant| mutant.number == number);
             if mutants.is_empty() {
@@ -170,40 +165,32 @@ impl MutantsCommand {
             }
         }
         if let Some(shard) = self.shard {
-            let mut index = 0..;
-            mutants.retain(|_| index.next().is_some_and(|index| shard.has(index)));
+            mutants =
+                (0..).zip(mutants).filter(|(index, _)| shard.has(*index)).map(|(_, mutant)| mutant).collect();
         }
         let reached: BTreeSet<u32> = runs.iter().flat_map(|run| run.reached.iter().copied()).collect();
         // A mutant is `accepted` if the user has declared that no test needs to notice it.
-        let is_tried = |mutant: &Mutant| mutant.accepted.is_none() && reached.contains(&mutant.number);
-        let all = mutants.iter().filter(|mutant| is_tried(mutant)).count();
-        let sample = self.sample.unwrap_or(all).min(all);
-        let chosen: BTreeSet<usize> = (0..sample).map(|n| n * all / sample).collect();
-        let mut index = 0..;
-        mutants
-            .retain(|mutant| !is_tried(mutant) || index.next().is_some_and(|index| chosen.contains(&index)));
-        Ok((mutants, all - sample))
+        let is_candidate = |mutant: &Mutant| mutant.accepted.is_none() && reached.contains(&mutant.number);
+        let candidates: Vec<u32> =
+            mutants.iter().filter(|mutant| is_candidate(mutant)).map(|mutant| mutant.number).collect();
+        let all = candidates.len();
+        let size = self.sample.unwrap_or(all).min(all);
+        let sample: BTreeSet<u32> = (0..size).map(|n| candidates[n * all / size]).collect();
+        mutants.retain(|mutant| !is_candidate(mutant) || sample.contains(&mutant.number));
+        Ok((mutants, all - size))
     }
 
     /// Builds this program with mutants and executes it. Returns only on failure.
-    fn build_and_continue(&self) -> CommandError {
-        let (program, catalogue) = match self.build() {
-            Ok(built) => built,
-            Err(error) => return error,
-        };
+    fn build_and_execute(&self) -> CommandResult {
+        let MutantBuild { program, catalogue } = self.build()?;
         let mut command = Command::new(&program);
         os::pass_program_name(&mut command);
         let error = os::exec(command.args(std::env::args_os().skip(1)).env(CATALOGUE, catalogue));
-        CommandError::Internal(format!("{}: {error}", program.display()))
+        Err(CommandError::of_file(&program, error))
     }
 
-    /// Returns the program with mutants, and their catalogue.
-    fn build(&self) -> Result<(PathBuf, PathBuf), CommandError> {
-        #[derive(Deserialize)]
-        struct MutantBuild {
-            program: PathBuf,
-            catalogue: PathBuf,
-        }
+    /// Tells the builder which cargo target this program is, and lets it build that with mutants.
+    fn build(&self) -> CommandResult<MutantBuild> {
         if cfg!(windows) {
             return Err(CommandError::usage(os::needs_unix("`mutants`").to_string()));
         }
@@ -212,9 +199,10 @@ impl MutantsCommand {
         let mut name = this.file_stem().unwrap_or_default().to_string_lossy();
         let test = TestProgram::current().map(TestProgram::target);
         if let Some(target) = &test {
-            // The program is in the folder `deps`.
-            (kind, name, profile) =
-                (target.kind, target.name.into(), this.parent().and_then(|deps| origin(deps).1));
+            kind = target.kind;
+            name = target.name.into();
+            // A test program is one level deeper, in the folder `deps`.
+            (_, profile) = this.parent().map(origin).unwrap_or_default();
         }
         let mut arguments: Vec<String> =
             self.features.iter().map(|names| format!("--features={names}")).collect();
@@ -245,9 +233,9 @@ impl MutantsCommand {
         if !output.status.success() {
             return Err(CommandError::usage("no program with mutants was built"));
         }
-        let built: MutantBuild = from_bytes(&output.stdout)?;
+        let built = from_bytes(&output.stdout)?;
         restore(&this)?;
-        Ok((built.program, built.catalogue))
+        Ok(built)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Parses file arguments and writes the output files of commands. `-` stands for stdout.
 //!
-//! Every argument that names an output uses [`output_file`], so a command that would replace an
+//! The parsers *claim* each path, that is, register it as an input or an output. So a command that would replace an
 //! input or a file of another kind is refused while its arguments are parsed.
 
 use std::fs::{self, File};
@@ -11,10 +11,9 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 
 use crate::campaign::write_atomically;
 use crate::support::claims::{FileRole, claim, is_claimed_output, refuse_link, resolve};
-use crate::support::{CommandError, FileKind, printable, reserve_stdout};
+use crate::support::{CommandError, CommandResult, FileKind, printable, reserve_stdout};
 
-/// Returns the parser of an argument that names an output file. After `-`, whatever else the
-/// command prints goes to stderr.
+/// Returns the parser of an argument that names an output file. After `-`, all other output goes to stderr.
 pub fn output_file(kind: FileKind) -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(move |path| {
         if is_stdout(&path) && !reserve_stdout() {
@@ -42,18 +41,21 @@ pub fn input_file() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| claim(&path, FileRole::Input).map(|()| path))
 }
 
-/// Parses an argument that is either a name or a path. If such a file exists, it is registered as
-/// an input, so that no output can overwrite it.
+/// Parses an argument that is either a name or a path. If such a file exists, it is claimed as an input.
 pub fn input_name(name: &str) -> io::Result<String> {
     claim(Path::new(name), FileRole::Input).map(|()| name.to_owned())
 }
 
-/// Returns the user's output path if there is one. Otherwise checks that `default` may be written,
-/// and returns it.
-pub fn output_or(given: Option<PathBuf>, default: PathBuf, kind: FileKind) -> Result<PathBuf, CommandError> {
-    given.map_or_else(|| claim_derived(&default, kind).map(|()| default).map_err(CommandError::Usage), Ok)
+/// Returns the user's output path if there is one, or else claims and returns `default`.
+pub fn output_or(given: Option<PathBuf>, default: PathBuf, kind: FileKind) -> CommandResult<PathBuf> {
+    if let Some(path) = given {
+        return Ok(path);
+    }
+    claim_derived(&default, kind).map_err(CommandError::Usage)?;
+    Ok(default)
 }
 
+/// Registers an output whose name the user has not chosen, and which therefore must not be a symbolic link.
 fn claim_derived(path: &Path, kind: FileKind) -> Result<(), String> {
     refuse_link(path).map_err(|error| printable(&error.to_string()))?;
     claim(path, FileRole::Output(kind)).map_err(|error| printable(&format!("{}: {error}", path.display())))

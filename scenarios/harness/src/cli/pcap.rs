@@ -5,7 +5,7 @@ use std::path::Path;
 use serde::Deserialize;
 
 use super::output::write_output;
-use crate::support::{CommandError, PCAP_HEADER, print_note};
+use crate::support::{CommandError, CommandResult, PCAP_HEADER, print_note};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -16,7 +16,7 @@ struct Packet<'a> {
 }
 
 /// Writes the packets, with the virtual times at which they were sent.
-pub(super) fn write(path: &Path, trace: Option<&str>) -> Result<(), CommandError> {
+pub(super) fn write(path: &Path, trace: Option<&str>) -> CommandResult<()> {
     let Some(trace) = trace else {
         print_note("--pcap: the run ended its process, so its packets are lost".to_owned());
         return Ok(());

@@ -17,9 +17,13 @@ use crate::report::{self, Overview, VerdictCounts};
 use crate::story::Story;
 use crate::support::{CommandError, CommandResult, interrupt, shell_word};
 
-/// A campaign over several programs. The `program` argument of a method is an index into the names passed to `begin`.
+/// A campaign over several programs. The front end calls `begin`, `run` for each program, and `publish`.
+///
+/// Each program takes the place of a story in the results. A `program` argument is its index in `plan.stories`, and
+/// in the vectors below. *Known* failures are those that `--known` accepts.
 pub struct ExecCampaign {
     plan: CampaignPlan,
+    /// Gives the counts and reports a name and a claim. It never runs.
     story: Story,
     known: KnownFailures,
     reports: ReportOptions,
@@ -45,7 +49,7 @@ pub struct EarlyEnd {
     pub resume: String,
 }
 
-fn millis(time: Duration) -> u64 {
+pub(super) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
@@ -57,23 +61,19 @@ impl ExecCampaign {
         seeds: Option<u64>,
         cpu: Option<Duration>,
         reports: &ReportOptions,
-    ) -> Result<Self, CommandError> {
-        // This story never runs. It only gives the counts and reports a name and a claim.
+    ) -> CommandResult<Self> {
         let story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
-        let mut known = reports.known()?.unwrap_or_default();
+        let mut known = reports.known_failures()?.unwrap_or_default();
         // A known failure that is listed under the name of one program applies to all of them.
-        names.iter().for_each(|name| known.add_alias(name, EXEC));
+        for name in &names {
+            known.add_alias(name, EXEC);
+        }
+        let cpu_budget_ms = cpu.map(millis);
         Ok(Self {
             tallies: vec![StoryTally::new(&story); names.len()],
             cpu_ms: vec![0; names.len()],
             findings: vec![BTreeMap::new(); names.len()],
-            plan: CampaignPlan {
-                stories: names,
-                from,
-                seeds,
-                cpu_budget_ms: cpu.map(millis),
-                ..CampaignPlan::default()
-            },
+            plan: CampaignPlan { stories: names, from, seeds, cpu_budget_ms, ..CampaignPlan::default() },
             story,
             known,
             reports: reports.clone(),
@@ -98,44 +98,46 @@ impl ExecCampaign {
         request: &RunRequest,
         workers: Workers,
         done: &mut dyn FnMut(RunResult, Option<String>) -> std::io::Result<()>,
-    ) -> Result<(), CommandError> {
+    ) -> CommandResult<()> {
         let CampaignPlan { from, seeds, .. } = self.plan;
         let request = RunRequest { rules: self.known.rules(EXEC), ..request.clone() };
         let mut requests = (0..seeds.unwrap_or(u64::MAX))
             .map(|n| RunRequest { tag: n as usize, seed: from.wrapping_add(n), ..request.clone() })
             .peekable();
-        let progress = Progress::of_campaign(seeds.filter(|_| self.cpu_left.is_none()), self.reports.verbose);
-        let failed = std::cell::OnceCell::new();
+        let total = if self.cpu_left.is_none() { seeds } else { None };
+        let progress = Progress::of_campaign(total, self.reports.verbose);
+        // The first error of `done`, after which no further run starts.
+        let output_error = std::cell::OnceCell::new();
         let mut pool = workers.pool();
         let timer = Timer::start();
-        let admission = RefCell::new(self.admission(program));
+        let budget = RefCell::new(self.budget_of(program));
         let mut next = |worker| {
             requests.next_if(|request| {
-                // Each program has its own `BudgetGate`, in which it is the only story.
                 let run = AssignedRun { tag: request.tag, story: 0, worker };
-                failed.get().is_none() && admission.borrow_mut().admit(run, timer.read())
+                output_error.get().is_none() && budget.borrow_mut().admit(run, timer.read())
             })
         };
         let mut count = |request: &RunRequest, outcome: RunResult| {
-            admission.borrow_mut().finish(request.tag, timer.read());
-            let is_new = self.tallies[program].count(&outcome).is_new
-                && !outcome.failures.iter().all(|it| self.knows(it));
-            progress.step_and(|| {
-                format!("{} failed", VerdictCounts::of(&self.tallies[program..=program]).failed)
-            });
-            let named = || RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
-            let text = is_new.then(|| report::verdict(&named(), false));
+            budget.borrow_mut().finish(request.tag, timer.read());
+            let is_new = self.tallies[program].count(&outcome).is_new;
+            let is_reported = is_new && !outcome.failures.iter().all(|failure| self.knows(failure));
+            let tally = &self.tallies[program..=program];
+            progress.step_and(|| format!("{} failed", VerdictCounts::of(tally).failed));
+            let with_name = || RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
+            let text = is_reported.then(|| report::verdict(&with_name(), false));
             if let Err(error) = progress.aside(|| done(outcome, text)) {
-                failed.get_or_init(|| error);
+                output_error.get_or_init(|| error);
             }
         };
-        let driven = pool.drive_by_worker(&mut next, &mut count, &|| false);
-        self.cpu_left = self.cpu_left.map(|left| left.saturating_sub(admission.borrow().committed_cpu()));
+        let must_stop = || false;
+        let driven = pool.drive_by_worker(&mut next, &mut count, &must_stop);
+        self.cpu_left = self.cpu_left.map(|left| left.saturating_sub(budget.borrow().committed_cpu()));
         self.cpu_ms[program] = (pool.cpu_seconds().get() * 1e3) as u64;
-        Ok(failed.into_inner().map_or(driven, Err)?)
+        Ok(output_error.into_inner().map_or(driven, Err)?)
     }
 
-    fn admission(&self, program: usize) -> BudgetGate {
+    /// Returns the gate that admits runs while they fit the program's share. The program is its only story, number 0.
+    fn budget_of(&self, program: usize) -> BudgetGate {
         let share = self.cpu_left.map(|left| millis(left) / (self.tallies.len() - program) as u64);
         // Reserve time for running one seed again, which checks its determinism.
         let cost = StoryCost { has_second_run: true, ..StoryCost::default() };

@@ -8,25 +8,23 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::support::{Stopwatch, pace, print_note, real_time};
 
-/// The default interval between two lines.
+/// The default intervals between two lines, between two lines of a campaign in CI, and between two texts of a bar.
 const LINE_INTERVAL: Duration = Duration::from_secs(30);
-
-/// The default interval between two lines of a campaign in CI.
 const CI_INTERVAL: Duration = Duration::from_secs(300);
-
-/// The environment variable with the interval between two lines: `5s`, `2m`.
-const VARIABLE: &str = "STORMGLASS_PROGRESS";
-
-/// The interval between two changes of a bar's text.
 const BAR_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The progress of a command.
+/// The environment variable with the interval between two lines: `5s`, `2m`.
+const INTERVAL_VARIABLE: &str = "STORMGLASS_PROGRESS";
+
+/// Counts the runs of a command, and shows their number, their rate and the remaining time.
 pub struct Progress {
+    /// `None` unless stderr is a terminal.
     bar: Option<ProgressBar>,
     total: Option<u64>,
     done: Cell<u64>,
     /// The number of runs that were done before this process began.
     skipped: Cell<u64>,
+    /// The least time from `last_text` to the next text.
     interval: Duration,
     began: Stopwatch,
     last_text: Cell<Stopwatch>,
@@ -43,7 +41,7 @@ impl Progress {
     pub(crate) fn of_campaign(total: Option<u64>, is_verbose: bool) -> Progress {
         let mut progress = Progress::new(total);
         let is_set = |name| std::env::var_os(name).is_some();
-        if progress.bar.is_none() && !is_verbose && !is_set(VARIABLE) {
+        if progress.bar.is_none() && !is_verbose && !is_set(INTERVAL_VARIABLE) {
             progress.interval = if is_set("CI") { CI_INTERVAL } else { Duration::MAX };
         }
         progress
@@ -80,7 +78,7 @@ impl Progress {
     pub fn message(&self, text: String) {
         match &self.bar {
             Some(bar) => bar.set_message(text),
-            None if self.is_due() => print_note(text),
+            None if self.start_interval_if_due() => print_note(text),
             None => {}
         }
     }
@@ -96,7 +94,7 @@ impl Progress {
         if let Some(bar) = &self.bar {
             bar.inc(1);
         }
-        if self.is_due() {
+        if self.start_interval_if_due() {
             match &self.bar {
                 Some(bar) => bar.set_message(self.line(&text())),
                 None => print_note(self.line(&text())),
@@ -125,11 +123,14 @@ impl Progress {
     pub(crate) fn time_left(&self) -> Option<Duration> {
         let sample = self.done.get().saturating_sub(self.skipped.get());
         let seconds = self.began.elapsed().as_secs_f64();
-        let left = self.total.filter(|_| sample >= 4 && seconds >= 3.0)?.saturating_sub(self.done.get());
+        if sample < 4 || seconds < 3.0 {
+            return None;
+        }
+        let left = self.total?.saturating_sub(self.done.get());
         Duration::try_from_secs_f64(seconds / sample as f64 * left as f64).ok()
     }
 
-    fn is_due(&self) -> bool {
+    fn start_interval_if_due(&self) -> bool {
         let due = self.last_text.get().elapsed() >= self.interval;
         if due {
             self.last_text.set(Stopwatch::start());
@@ -142,19 +143,19 @@ impl Progress {
         let of = self.total.map_or_else(String::new, |total| format!("/{total}"));
         let rate = done.saturating_sub(self.skipped.get()) as f64 / seconds;
         let mut parts = vec![format!("{done}{of} runs"), text.to_owned(), pace(rate)];
-        parts.extend(
-            self.time_left()
-                .map(|left| format!("{} left", real_time(Duration::from_secs(left.as_secs().max(1))))),
-        );
+        if let Some(left) = self.time_left() {
+            parts.push(format!("{} left", real_time(Duration::from_secs(left.as_secs().max(1)))));
+        }
         parts.retain(|part| !part.is_empty());
         parts.join(", ")
     }
 }
 
 fn line_interval() -> Duration {
-    let Ok(text) = std::env::var(VARIABLE) else { return LINE_INTERVAL };
+    let Ok(text) = std::env::var(INTERVAL_VARIABLE) else { return LINE_INTERVAL };
     crate::support::duration(&text).unwrap_or_else(|error| {
-        print_note(format!("{VARIABLE}: {error}; using the default of {} s", LINE_INTERVAL.as_secs()));
+        let seconds = LINE_INTERVAL.as_secs();
+        print_note(format!("{INTERVAL_VARIABLE}: {error}; using the default of {seconds} s"));
         LINE_INTERVAL
     })
 }

@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::campaign_pages::write_pages;
+use super::missing_inputs;
 use super::output::{html_folder, input_file, output_file, write_output};
-use super::{CommandResult, missing_inputs};
 use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, ShardResult, Workers};
 use crate::report::{self, Overview, SummaryDetail};
 use crate::run::source_coverage::LCOV_HEADER;
 use crate::story::Story;
 use crate::support::claims::resolve;
-use crate::support::{CommandError, FileKind, print_line, shell_word};
+use crate::support::{CommandError, CommandResult, FileKind, print_line, shell_word};
 
 /// The size that GitHub accepts for the summary of one step, in bytes. It shows nothing of a larger one.
 const GITHUB_SUMMARY: u64 = 1 << 20;
@@ -73,19 +73,18 @@ pub(crate) struct PublishOptions {
     exit_zero: bool,
 }
 
-/// The result that `--compare` names.
-pub(super) enum EarlierResult {
-    NotAsked,
-    Missing { warning: String },
-    Found(Box<CampaignResult>),
+/// The result that `--compare` names, or the warning that it does not exist yet.
+#[derive(Default)]
+pub(super) struct EarlierResult {
+    result: Option<CampaignResult>,
+    warning: Option<String>,
 }
 
 impl EarlierResult {
     pub(super) fn add_to<'a>(&'a self, overview: &mut Overview<'a>) {
-        match self {
-            Self::NotAsked => {}
-            Self::Missing { warning } => overview.warnings.push(warning.clone()),
-            Self::Found(result) => overview.compare(result),
+        overview.warnings.extend(self.warning.clone());
+        if let Some(result) = &self.result {
+            overview.compare(result);
         }
     }
 }
@@ -104,7 +103,7 @@ impl ReportOptions {
         self.junit.iter().chain(&self.markdown).any(|path| super::output::is_stdout(path))
     }
 
-    pub(super) fn known(&self) -> Result<Option<KnownFailures>, CommandError> {
+    pub(super) fn known_failures(&self) -> CommandResult<Option<KnownFailures>> {
         self.known.as_deref().map(KnownFailures::load).transpose()
     }
 
@@ -119,14 +118,14 @@ impl ReportOptions {
         files.into_iter().flatten().chain(self.verbose.then(|| "-v".to_owned())).collect()
     }
 
-    /// Writes the files and prints the result, with a call of `before_ending` before the last lines.
+    /// Writes the files, prints the summary, calls `before_ending`, and prints the last lines.
     ///
     /// Each output is tried even if another has failed, since one disk may be full or stdout closed.
     pub(super) fn publish(
         &self,
         overview: &Overview<'_>,
-        before_ending: impl FnOnce() -> Result<(), CommandError>,
-    ) -> Result<(), CommandError> {
+        before_ending: impl FnOnce() -> CommandResult<()>,
+    ) -> CommandResult<()> {
         let mut results = Vec::new();
         if let Some(path) = &self.junit {
             results.push(write("--junit", path, report::junit(overview).as_bytes()));
@@ -159,7 +158,7 @@ impl From<ReportOptions> for PublishOptions {
 
 impl PublishOptions {
     /// Fails if `--coverage` asks for what a campaign has not recorded.
-    pub(super) fn check_coverage(&self, plan: &CampaignPlan) -> Result<(), CommandError> {
+    pub(super) fn check_coverage(&self, plan: &CampaignPlan) -> CommandResult<()> {
         if self.coverage.is_some() && !plan.records_coverage {
             return Err(CommandError::usage(
                 "--coverage: the campaign was started without it, so it has recorded none",
@@ -168,19 +167,17 @@ impl PublishOptions {
         Ok(())
     }
 
-    /// Reads the result that `--compare` names.
-    pub(super) fn earlier(&self) -> Result<EarlierResult, CommandError> {
-        let Some(path) = &self.compare else { return Ok(EarlierResult::NotAsked) };
+    pub(super) fn earlier_result(&self) -> CommandResult<EarlierResult> {
+        let Some(path) = &self.compare else { return Ok(EarlierResult::default()) };
         // Check this before the file exists, so that a recurring job fails on its first run and not on its second.
         if self.json.as_deref().map(resolve) == Some(resolve(path)) {
             return Err(CommandError::usage(
                 "--json would replace the file of --compare; choose another path",
             ));
         }
-        Ok(match missing_inputs::missing_result(path)? {
-            Some(warning) => EarlierResult::Missing { warning },
-            None => EarlierResult::Found(Box::new(ShardResult::load(path)?.result)),
-        })
+        let warning = missing_inputs::missing_result(path)?;
+        let result = if warning.is_none() { Some(ShardResult::load(path)?.result) } else { None };
+        Ok(EarlierResult { result, warning })
     }
 
     /// Returns the options as words of a printed command.
@@ -206,19 +203,19 @@ impl PublishOptions {
         remaining_work: impl FnOnce(),
     ) -> CommandResult {
         let result = overview.result;
-        let json = self.json.iter().try_for_each(|path| write("--json", path, &result.text()?));
-        let lcov = self
-            .coverage
-            .iter()
-            .zip(&result.coverage)
-            .try_for_each(|(path, it)| write("--coverage", path, it.lcov().as_bytes()));
-        let pages = || {
-            let written =
-                self.html.iter().try_for_each(|folder| write_pages(folder, overview, stories, workers));
-            remaining_work();
-            written
+        let write_json = |path| write("--json", path, &result.text()?);
+        let json_written = self.json.as_deref().map_or(Ok(()), write_json);
+        let coverage_written = match (&self.coverage, &result.coverage) {
+            (Some(path), Some(coverage)) => write("--coverage", path, coverage.lcov().as_bytes()),
+            _ => Ok(()),
         };
-        json.and(lcov).and(self.reports.publish(overview, pages))?;
+        let others_written = self.reports.publish(overview, || {
+            let pages_written =
+                self.html.as_ref().map_or(Ok(()), |folder| write_pages(folder, overview, stories, workers));
+            remaining_work();
+            pages_written
+        });
+        json_written.and(coverage_written).and(others_written)?;
         Ok(if self.exit_zero && !result.is_nondeterministic { 0 } else { result.verdict.exit_code() })
     }
 }
@@ -234,7 +231,7 @@ fn append_summary(path: &Path, overview: &Overview<'_>) -> io::Result<()> {
     file.write_all(report::markdown(overview, usize::try_from(left).unwrap_or(usize::MAX)).as_bytes())
 }
 
-fn write(flag: &str, path: &Path, bytes: &[u8]) -> Result<(), CommandError> {
+fn write(flag: &str, path: &Path, bytes: &[u8]) -> CommandResult<()> {
     write_output(path, bytes).map_err(|error| cannot_write(flag, path, &error))
 }
 

@@ -1,10 +1,10 @@
-//! `stormglass rehearse`: tries each part of a test without faults, and prints the answers.
+//! `stormglass rehearse`: tries each part of a test without faults, and prints the answers. A result's `examination`
+//! holds them: a *transcript* with one step for each operation or action, warnings, and any *obstacle* to the test.
 
 use std::time::Duration;
 
 use clap::Args;
 
-use super::CommandResult;
 use super::subject::RunArgs;
 use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, RunRequest};
@@ -12,7 +12,7 @@ use crate::outcome::{PinnedSettings, RunPass, RunResult, Verdict};
 use crate::report;
 use crate::run::Catalog;
 use crate::run::passes::REHEARSAL_SEED;
-use crate::support::{CommandError, print_line, printable, real_time, shell_word, wrapped};
+use crate::support::{CommandError, CommandResult, print_line, printable, real_time, shell_word, wrapped};
 
 #[derive(Args)]
 #[command(mut_arg("seed", |it| it.help("Seed of the rehearsal, which also chooses the settings [default: 1]")))]
@@ -30,12 +30,17 @@ pub(crate) struct RehearseCommand {
 
 impl RehearseCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let seed = self.run.subject_or(stories, Some(REHEARSAL_SEED))?.request;
-        let plain = RunRequest::new(&seed.story, seed.seed, seed.bug.as_deref()).under(seed.schedule);
-        let rules = seed.rules.clone();
-        let request = RunRequest { pass: RunPass::REHEARSAL, shows_logs: self.logs, rules, ..plain };
-        let outcome = run_one(request, self.limits)?;
-        let (examination, story) = (&outcome.examination, shell_word(&seed.story));
+        let with_faults = self.run.select(stories, Some(REHEARSAL_SEED))?.request;
+        let rehearsal = RunRequest {
+            pass: RunPass::REHEARSAL,
+            shows_logs: self.logs,
+            schedule: with_faults.schedule,
+            rules: with_faults.rules.clone(),
+            ..RunRequest::new(&with_faults.story, with_faults.seed, with_faults.bug.as_deref())
+        };
+        let outcome = run_one(rehearsal, self.limits)?;
+        let examination = &outcome.examination;
+        let story = shell_word(&with_faults.story);
         // A story that supports no rehearsal ignores the request for one, and leaves `has_begun` unset.
         if !examination.has_begun && outcome.violation().is_none() {
             let run = report::command(&format!("run {story}"));
@@ -43,43 +48,37 @@ impl RehearseCommand {
                 "{story} scripts its own steps, so it has no rehearsal; try:\n  {run}"
             )));
         }
-        print_line(&format!(
-            "rehearsing {} without faults\n{}",
-            printable(&seed.story),
-            report::transcript(&outcome)
-        ))?;
-        let warnings = examination.warnings.iter().map(|it| printable(&format!("warning: {it}")));
-        warnings
-            .chain(report::remark_lines(&outcome.tested))
-            .try_for_each(|it| print_line(&wrapped(&it, 2)))?;
+        let transcript = report::transcript(&outcome);
+        print_line(&format!("rehearsing {} without faults\n{transcript}", printable(&with_faults.story)))?;
+        let warnings = examination.warnings.iter().map(|warning| printable(&format!("warning: {warning}")));
+        for line in warnings.chain(report::remark_lines(&outcome.tested)) {
+            print_line(&wrapped(&line, 2))?;
+        }
         if outcome.violation().is_some() {
             print_line(&report::verdict(&outcome, false))?;
             if !self.logs {
-                print_line(&report::command_line(
-                    "next",
-                    &format!("rehearse {} --logs", outcome.reference()),
-                ))?;
+                let command = format!("rehearse {} --logs", outcome.reference());
+                print_line(&report::command_line("next", &command))?;
             }
             return Ok(outcome.verdict.exit_code());
         }
         if let Some(obstacle) = &examination.obstacle {
-            print_line(&wrapped(
-                &printable(&format!("result: UNDECIDED. The test cannot work: {obstacle}")),
-                0,
-            ))?;
+            let text = printable(&format!("result: UNDECIDED. The test cannot work: {obstacle}"));
+            print_line(&wrapped(&text, 0))?;
             return Ok(Verdict::Undecided.exit_code());
         }
-        let pins = PinnedSettings::arguments(&seed.rules.settings.pinned);
-        print_line(&format!("  one seed with faults takes {} of CPU time", real_time(self.cost(seed)?)))?;
-        print_line(&report::command_line("next", &format!("fuzz {story}{pins} --time 1m")))?;
+        let settings = PinnedSettings::arguments(&with_faults.rules.settings.pinned);
+        let cpu_time = real_time(self.measure_cpu_time(with_faults)?);
+        print_line(&format!("  one seed with faults takes {cpu_time} of CPU time"))?;
+        print_line(&report::command_line("next", &format!("fuzz {story}{settings} --time 1m")))?;
         print_line(&conclusion(&outcome))?;
         Ok(Verdict::Holds.exit_code())
     }
 
-    fn cost(&self, seed: RunRequest) -> Result<Duration, CommandError> {
+    fn measure_cpu_time(&self, request: RunRequest) -> CommandResult<Duration> {
         let mut pool = self.limits.pool(1);
         // A first pass alone is the seed with its faults, without a comparison with the rehearsal.
-        pool.run_all(vec![RunRequest { pass: RunPass::First, ..seed }])?;
+        pool.run_all(vec![RunRequest { pass: RunPass::First, ..request }])?;
         Ok(Duration::from_secs_f64(pool.cpu_seconds().get()))
     }
 }

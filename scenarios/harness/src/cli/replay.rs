@@ -1,27 +1,27 @@
-//! `stormglass replay`: the same run again, with its trace.
+//! `stormglass replay`: the same run again, with its trace. If a finding's run ends differently now, the command
+//! verifies the fix with similar runs (`fix.rs`), or else explains the difference.
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
 
-use super::CommandResult;
-use super::fix::{FixSearch, Verification, is_unchanged};
-use super::html::{FaultFreeRun, WITHOUT_FAULTS, excerpt, run_with_logs, run_with_trace, write_page};
+use super::fix::{FixSearch, Verification, may_have_lost_its_faults};
+use super::html::{FaultFreeRun, page_of, write_page};
 use super::output::{is_stdout, output_file, output_or};
-use super::run::run_traced;
 use super::run_text::{self, Verbosity, describe};
 use super::second_run::repeats;
+use super::single_run::{OutcomeAndTrace, run_with_logs, run_with_trace, trace_to_file};
 use super::subject::{InputSource, RunArgs, SelectedRun};
 use crate::campaign::{Limits, RunRequest, SavedRun, Workers, build, unused_streams};
 use crate::outcome::{RunResult, StoryKind, Verdict};
-use crate::report::html::HtmlReport;
 use crate::report::titles;
 use crate::run::Catalog;
-use crate::run::inputs::changes::read_here;
+use crate::run::inputs::changes::files_read_from_host;
 use crate::support::exit::INTERNAL;
 use crate::support::{
-    CommandError, FileKind, LIKELY_CAUSE, WIDTH, from_bytes, print_json, print_line, print_note, printable,
+    CommandError, CommandResult, FileKind, LIKELY_CAUSE, WIDTH, from_bytes, print_json, print_line,
+    print_note, printable,
 };
 
 #[derive(Args)]
@@ -63,201 +63,116 @@ struct ReplayJson<'a> {
 }
 
 impl ReplayCommand {
+    /// Repeats the run, verifies a fix if the finding's failure is gone, and then prints and writes the results.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let SelectedRun { request, file, source } = self.run.subject(stories)?;
+        let mut selected = self.run.subject(stories)?;
+        selected.request.traces_packets = self.pcap.is_some();
+        let SelectedRun { request, file, source } = &selected;
         let limits = self.workers.limits();
-        let request = RunRequest { traces_packets: self.pcap.is_some(), ..request };
-        let trace = trace_file(self.trace.clone(), file.as_ref().map(|(path, _)| &**path), &request)?;
-        let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
-        let comparison = FaultFreeRun::new(self.html.is_some())?;
-        let finding = file.as_ref().map(|(_, finding)| finding);
-        let (outcome, text) = self.repeat(comparison.recording(&request), finding, stories, &trace)?;
+        let trace_path = self.prepare_trace_path(&selected)?;
+        let shrink_summary = selected.shrink_summary();
+        let fault_free = FaultFreeRun::new(request, limits, self.html.as_deref())?;
+        let (outcome, trace) =
+            self.make_run(fault_free.logged_request(), selected.finding(), stories, &trace_path)?;
+        let (outcome, trace) = (&outcome, trace.as_deref());
         if let Some(path) = &self.pcap {
-            super::pcap::write(path, text.as_deref())?;
+            super::pcap::write(path, trace)?;
         }
-        let replay = self.run.reference(stories, file.is_some(), &outcome, limits);
-        let verification = match &file {
-            Some((path, finding)) if self.search.is_wanted() && needs_search(finding, &source, &outcome) => {
-                Some(self.search.run(stories, path, finding, &source, self.workers)?)
-            }
-            _ => None,
-        };
+        let run_arguments = self.run.arguments_to_repeat(stories, file.is_some(), outcome, limits);
+
+        let replayed =
+            file.as_ref().map(|(path, finding)| ReplayedFinding { path, finding, source, outcome });
+        let mut verification = None;
+        if let Some(replayed) = &replayed
+            && self.search.is_wanted()
+            && replayed.may_be_fixed()
+        {
+            verification =
+                Some(self.search.verify(stories, replayed.path, replayed.finding, source, self.workers)?);
+        }
+
         if self.json {
-            print_json(&ReplayJson { outcome: &outcome, verification: verification.as_ref() })?;
+            print_json(&ReplayJson { outcome, verification: verification.as_ref() })?;
         } else if let Some(verification) = &verification {
             if outcome.verdict.is_failure() {
-                print_line(describe(&outcome, &replay).trim_end())?;
+                print_line(describe(outcome, &run_arguments).trim_end())?;
             }
             print_line(&verification.text())?;
         } else {
-            let excerpt = excerpt(&request, limits, &outcome, summary, text.as_deref())?;
-            print_line(&run_text::body(&outcome, &excerpt.text, stories, self.verbosity))?;
-            if finding.is_some_and(|it| it.is_of_bug() && it.is_repeated_by(&outcome)) {
+            let excerpt = run_text::excerpt_of_run(request, limits, outcome, shrink_summary, trace)?;
+            print_line(&run_text::body(outcome, &excerpt.text, stories, self.verbosity))?;
+            if selected
+                .finding()
+                .is_some_and(|finding| finding.is_of_bug() && finding.is_repeated_by(outcome))
+            {
                 print_line("  the failure of the finding was reproduced")?;
             }
-            if let Some(manifest) = &source.manifest {
+            if let Some(manifest) = &source.recording {
                 print_line(&format!("  inputs:  as recorded, {} files", manifest.contents().count()))?;
             }
-            print_line(&trace_line(&outcome, &trace))?;
-            excerpt.debug_line(&replay).map_or(Ok(()), |line| print_line(&line))?;
-        }
-        self.history.write(&request, limits)?;
-        if let Some(path) = &self.html {
-            let other = comparison.run_if_needed(&request, limits, &outcome, text.as_deref())?;
-            let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-            let page = HtmlReport { summary, other, hides_other: true, ..HtmlReport::of(&outcome) };
-            write_page(path, stories, &replay, text.as_deref(), page)?;
-        }
-        if !self.json && verification.is_none() {
-            run_text::next(&outcome, &replay, summary.is_some(), stories)
-                .map_or(Ok(()), |line| print_line(&line))?;
-        }
-        match (verification, file) {
-            (Some(verification), Some((_, finding))) => {
-                if outcome.verdict.is_failure() {
-                    // A manifest means that the recorded inputs were used. A linked story runs no executables.
-                    let has_same_inputs = source.manifest.is_some() || finding.profile() == StoryKind::Linked;
-                    difference(&finding, &outcome, has_same_inputs).into_iter().for_each(print_note);
-                }
-                Ok(verification.verdict(&outcome).exit_code())
+            print_line(&trace_line(outcome, &trace_path))?;
+            if let Some(line) = excerpt.debug_line(&run_arguments) {
+                print_line(&line)?;
             }
-            (None, Some((path, finding))) => compare(&path, &finding, &source, &request, &outcome, limits),
-            (_, None) => Ok(outcome.verdict.exit_code()),
         }
+        self.history.write(request, limits)?;
+        if let Some(path) = &self.html {
+            let passing = fault_free.trace_for(outcome, trace)?;
+            let page = page_of(outcome, shrink_summary, passing.as_deref());
+            write_page(path, stories, &run_arguments, trace, page)?;
+        }
+        if !self.json
+            && verification.is_none()
+            && shrink_summary.is_none()
+            && let Some(line) = run_text::next(outcome, &run_arguments, stories)
+        {
+            print_line(&line)?;
+        }
+
+        let Some(replayed) = replayed else { return Ok(outcome.verdict.exit_code()) };
+        let Some(verification) = verification else { return replayed.explain_difference(request, limits) };
+        if outcome.verdict.is_failure()
+            && let Some(difference) = replayed.difference(!replayed.uses_host_programs())
+        {
+            print_note(difference);
+        }
+        Ok(verification.verdict(outcome).exit_code())
     }
 
-    /// Runs the request and writes its trace. Returns the trace too if a report needs it.
-    fn repeat(
+    /// Chooses the file for the trace, and creates its folder.
+    fn prepare_trace_path(&self, selected: &SelectedRun) -> CommandResult<PathBuf> {
+        let path = output_or(self.trace.clone(), selected.default_output("trace.jsonl"), FileKind::Trace)?;
+        if let Some(folder) = path.parent() {
+            std::fs::create_dir_all(folder)
+                .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))?;
+        }
+        Ok(path)
+    }
+
+    /// Runs the request and writes its trace. Returns the trace too if another output needs it.
+    fn make_run(
         &self,
-        request: RunRequest,
+        mut request: RunRequest,
         finding: Option<&SavedRun>,
         stories: &Catalog,
-        trace: &Path,
-    ) -> Result<(RunResult, Option<String>), CommandError> {
-        let (profile, limits) = (stories.profile(&request.story), self.workers.limits());
-        let has_excerpt =
-            finding.is_some_and(|it| it.summary.is_some()) || profile == StoryKind::StoryFile && !self.json;
-        if !(self.logs || self.html.is_some() || self.pcap.is_some() || has_excerpt) {
-            return Ok((run_traced(request, limits, trace)?, None));
+        trace_path: &Path,
+    ) -> OutcomeAndTrace {
+        let story_kind = stories.profile(&request.story);
+        let limits = self.workers.limits();
+        let is_shrunk = finding.is_some_and(|finding| finding.summary.is_some());
+        let prints_excerpt = is_shrunk || (story_kind == StoryKind::StoryFile && !self.json);
+        if !(self.logs || self.html.is_some() || self.pcap.is_some() || prints_excerpt) {
+            return Ok((trace_to_file(request, limits, trace_path)?, None));
         }
         // Take the value that the report follows from the finding, which saves a second traced run.
-        let request = RunRequest {
-            follows: finding.and_then(|it| it.expected.as_ref()?.disputed_value.clone()),
-            ..request
-        };
-        match self.logs {
-            true => run_with_logs(request, profile, self.verbosity.verbose, limits, Some(trace)),
-            false => run_with_trace(request, limits, Some(trace)),
+        request.follows = finding.and_then(|finding| finding.expected.as_ref()?.disputed_value.clone());
+        if self.logs {
+            return run_with_logs(request, story_kind, self.verbosity.verbose, limits, Some(trace_path));
         }
+        run_with_trace(request, limits, Some(trace_path))
     }
 }
 
-/// Chooses the file for the trace, and creates its folder.
-fn trace_file(
-    given: Option<PathBuf>,
-    finding: Option<&Path>,
-    request: &RunRequest,
-) -> Result<PathBuf, CommandError> {
-    let default = match finding {
-        Some(path) => path.with_extension("trace.jsonl"),
-        None => Path::new("findings").join(format!("{}.trace.jsonl", request.name())),
-    };
-    let trace = output_or(given, default, FileKind::Trace)?;
-    trace.parent().map_or(Ok(()), create_folder).map(|()| trace)
-}
-
-fn create_folder(folder: &Path) -> Result<(), CommandError> {
-    std::fs::create_dir_all(folder)
-        .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))
-}
-
-/// Returns whether to try runs similar to the finding: the replay did not reproduce its failure,
-/// and the program may have changed since.
-fn needs_search(finding: &SavedRun, source: &InputSource, outcome: &RunResult) -> bool {
-    // Unless the replay uses recorded inputs, assume that executables or the files they read have
-    // changed, since not all changes can be detected.
-    let may_have_changed = source.manifest.is_none() && finding.profile() != StoryKind::Linked;
-    (may_have_changed || finding.stormglass != build())
-        && finding.is_of_bug()
-        && !finding.is_repeated_by(outcome)
-        && outcome.verdict != Verdict::Broken
-}
-
-/// Prints how a replay differs from its finding, and returns the exit code.
-fn compare(
-    path: &Path,
-    finding: &SavedRun,
-    source: &InputSource,
-    request: &RunRequest,
-    outcome: &RunResult,
-    limits: Limits,
-) -> CommandResult {
-    let Some(mut difference) = difference(finding, outcome, !source.differs) else {
-        return Ok(outcome.verdict.exit_code());
-    };
-    if let Some(removed) = removed_schedule(path, finding) {
-        print_note(format!(
-            "{}: its run was made under the schedule `{removed}`, which this version does not have;\n    under `{}` the seed means \
-                 another run",
-            path.display(),
-            finding.schedule
-        ));
-        return Ok(INTERNAL);
-    }
-    // No fix can explain a pass if this same build saved the finding.
-    if let Some(why) = finding.why_unexplained(path, outcome).filter(|_| is_fixed(finding, outcome)) {
-        print_note(format!("undecided: {why}"));
-        return Ok(Verdict::Undecided.exit_code());
-    }
-    if is_fixed(finding, outcome) && is_unchanged(finding, source) {
-        print_note(
-            "undecided: it no longer fails, but its programs are unchanged;\n    this version plans other faults",
-        );
-        return Ok(Verdict::Undecided.exit_code());
-    }
-    let unused = unused_streams(finding, &mut limits.pool(1))?;
-    if !unused.is_empty() {
-        difference.push_str(&format!(
-            ".\n    The file overrides decisions of {}, which the run does not make",
-            unused.join(", ")
-        ));
-    }
-    print_note(difference);
-    if outcome.profile.is_loaded_from_file() && !source.differs && finding.stormglass == build() {
-        print_likely_source(request, outcome, source, limits)?;
-    }
-    let has_changed = source.differs || finding.stormglass != build();
-    // A fix, or a failure of changed programs, explains the difference. Anything else is an internal error.
-    let is_explained = is_fixed(finding, outcome) || has_changed && outcome.verdict.is_failure();
-    Ok(if is_explained { outcome.verdict.exit_code() } else { INTERNAL })
-}
-
-/// Prints the likely cause when a replay differs from its finding although no input is known to have changed.
-fn print_likely_source(
-    request: &RunRequest,
-    outcome: &RunResult,
-    source: &InputSource,
-    limits: Limits,
-) -> Result<(), CommandError> {
-    if !repeats(Workers::with(limits), request, outcome)? {
-        return Ok(());
-    }
-    let likely = match &source.manifest {
-        None => "a library or a setting of the host, since no recorded inputs were used".to_owned(),
-        Some(manifest) => {
-            let machine = manifest.other_machine().map(|both| format!("the host: {both}"));
-            let files = read_here(&request.story, |_| true)
-                .map(|paths| format!("files that were not recorded: {paths}"));
-            machine
-                .or(files)
-                .unwrap_or_else(|| "another --memory, or a file that changed during the first run".to_owned())
-        }
-    };
-    print_note(format!("here the run repeats; the likely source of the difference is\n    {likely}"));
-    Ok(())
-}
-
-/// Returns the line with the place and the size of the trace.
 fn trace_line(outcome: &RunResult, trace: &Path) -> String {
     let Some(digest) = outcome.digest else {
         return "  the run ended its process, so there is no digest and no trace".into();
@@ -268,59 +183,148 @@ fn trace_line(outcome: &RunResult, trace: &Path) -> String {
     if line.chars().count() <= WIDTH { line } else { format!("  trace:   {place}\n           {size}") }
 }
 
-/// Returns the schedule that the file names, if this version has replaced it by another.
-fn removed_schedule(path: &Path, finding: &SavedRun) -> Option<String> {
-    let file: serde_json::Value = from_bytes(&std::fs::read(path).ok()?).ok()?;
-    let name = file["schedule"].as_str()?;
-    (name != finding.schedule.to_string()).then(|| name.to_owned())
+/// A finding, whose `expected` is the outcome when it was saved, and the `outcome` of its replay.
+struct ReplayedFinding<'a> {
+    path: &'a Path,
+    finding: &'a SavedRun,
+    source: &'a InputSource,
+    outcome: &'a RunResult,
 }
 
-/// Returns whether the run failed when the file was written, and holds now.
-fn is_fixed(finding: &SavedRun, outcome: &RunResult) -> bool {
-    let failed = finding.expected.as_ref().is_some_and(|expected| expected.verdict.is_failure());
-    failed && outcome.verdict == Verdict::Holds
-}
-
-/// Returns what differs between the outcome in the file and that of the run, if anything does.
-fn difference(finding: &SavedRun, outcome: &RunResult, has_same_programs: bool) -> Option<String> {
-    let expected =
-        finding.expected.as_ref().filter(|expected| !expected.is_cut_short() && !outcome.is_cut_short())?;
-    let (what, then, now) = if expected.verdict != outcome.verdict {
-        ("verdict", expected.verdict.to_string(), outcome.verdict.to_string())
-    } else if !finding.is_repeated_by(outcome) {
-        ("failure", titles(expected), titles(outcome))
-    } else if finding.overrides.is_empty() && !finding.ends_like(outcome) {
-        // A run with overrides only has to fail in the same way, so that its file survives changes of the
-        // code.
-        let shown = |outcome: &RunResult| {
-            let digest = outcome.digest.map_or_else(|| "none".into(), |digest| format!("{digest:#018x}"));
-            format!("{digest} after {} ns", outcome.at_ns)
-        };
-        ("digest", shown(expected), shown(outcome))
-    } else {
-        return None;
-    };
-    let is_same_build = finding.stormglass == build() && has_same_programs;
-    if is_fixed(finding, outcome) {
-        let failure = titles(expected);
-        let why = if is_same_build {
-            "although this program wrote the file; either the file or a limit was changed,\n    or the run is not deterministic: \
-             `determinism` finds out"
-        } else {
-            "because the cause is fixed, or because the code has changed so that the seed means another run"
-        };
-        return Some(format!("it no longer fails ({failure}),\n    {why}"));
+impl ReplayedFinding<'_> {
+    /// Returns whether the replay ran the host's executables. These may have changed, even if no change was detected.
+    fn uses_host_programs(&self) -> bool {
+        self.source.recording.is_none() && self.finding.profile() != StoryKind::Linked
     }
-    let why = if is_same_build && outcome.profile.is_loaded_from_file() {
-        "neither the story nor its programs have changed".to_owned()
-    } else if is_same_build {
-        format!(
-            "this program wrote the file, so the run is not deterministic: `determinism` finds out why{LIKELY_CAUSE}"
-        )
-    } else if !has_same_programs {
-        "with other programs or files the seed means another run".to_owned()
-    } else {
-        format!("another build wrote the file ({}), and the code may have changed since", finding.stormglass)
-    };
-    Some(format!("the run differs from its file: {what} was {then}, is {now};\n    {why}"))
+
+    fn is_of_this_build(&self) -> bool {
+        self.finding.stormglass == build()
+    }
+
+    /// Returns whether the replay lacks the finding's failure, and the code may have changed.
+    fn may_be_fixed(&self) -> bool {
+        (self.uses_host_programs() || !self.is_of_this_build())
+            && self.finding.is_of_bug()
+            && !self.finding.is_repeated_by(self.outcome)
+            && self.outcome.verdict != Verdict::Broken
+    }
+
+    fn has_stopped_failing(&self) -> bool {
+        let has_failed = self.finding.expected.as_ref().is_some_and(|expected| expected.verdict.is_failure());
+        has_failed && self.outcome.verdict == Verdict::Holds
+    }
+
+    /// Prints how and why the replay differs from the finding, if it does. Returns the exit code.
+    fn explain_difference(&self, request: &RunRequest, limits: Limits) -> CommandResult {
+        let Self { path, finding, source, outcome } = *self;
+        let Some(mut difference) = self.difference(!source.has_other_inputs) else {
+            return Ok(outcome.verdict.exit_code());
+        };
+        if let Some(removed) = self.removed_schedule() {
+            print_note(format!(
+                "{}: its run was made under the schedule `{removed}`, which this version does not have;\n    under `{}` the seed means \
+                 another run",
+                path.display(),
+                finding.schedule
+            ));
+            return Ok(INTERNAL);
+        }
+        // No fix can explain a pass if this same build saved the finding.
+        if let Some(why) = finding.why_unexplained(path, outcome)
+            && self.has_stopped_failing()
+        {
+            print_note(format!("undecided: {why}"));
+            return Ok(Verdict::Undecided.exit_code());
+        }
+        if self.has_stopped_failing() && may_have_lost_its_faults(finding, source) {
+            print_note(
+                "undecided: it no longer fails, but its programs are unchanged;\n    this version plans other faults",
+            );
+            return Ok(Verdict::Undecided.exit_code());
+        }
+        let unused = unused_streams(finding, &mut limits.pool(1))?.join(", ");
+        if !unused.is_empty() {
+            difference +=
+                &format!(".\n    The file overrides decisions of {unused}, which the run does not make");
+        }
+        print_note(difference);
+        let has_changed = source.has_other_inputs || !self.is_of_this_build();
+        if outcome.profile.is_loaded_from_file()
+            && !has_changed
+            && repeats(Workers::with(limits), request, outcome)?
+        {
+            let likely = self.undetected_change(&request.story);
+            print_note(format!("here the run repeats; the likely source of the difference is\n    {likely}"));
+        }
+        // A fix, or a failure of changed programs, explains the difference. Anything else is an internal error.
+        let is_explained = self.has_stopped_failing() || (has_changed && outcome.verdict.is_failure());
+        Ok(if is_explained { outcome.verdict.exit_code() } else { INTERNAL })
+    }
+
+    /// Guesses what has changed if the run is deterministic, and no input is known to differ.
+    fn undetected_change(&self, story: &str) -> String {
+        let Some(manifest) = &self.source.recording else {
+            return "a library or a setting of the host, since no recorded inputs were used".to_owned();
+        };
+        match (manifest.machine_difference(), files_read_from_host(story, |_| true)) {
+            (Some(machines), _) => format!("the host: {machines}"),
+            (None, Some(paths)) => format!("files that were not recorded: {paths}"),
+            (None, None) => "another --memory, or a file that changed during the first run".to_owned(),
+        }
+    }
+
+    /// Returns the schedule that the file names, if loading it has substituted another.
+    fn removed_schedule(&self) -> Option<String> {
+        let file: serde_json::Value = from_bytes(&std::fs::read(self.path).ok()?).ok()?;
+        let name = file["schedule"].as_str()?;
+        (name != self.finding.schedule.to_string()).then(|| name.to_owned())
+    }
+
+    /// Describes what differs between the saved outcome and the new one, if anything does, and the likely reason.
+    fn difference(&self, has_same_programs: bool) -> Option<String> {
+        let Self { finding, outcome, .. } = *self;
+        let expected = finding.expected.as_ref()?;
+        if expected.is_cut_short() || outcome.is_cut_short() {
+            return None;
+        }
+        let (what, then, now) = if expected.verdict != outcome.verdict {
+            ("verdict", expected.verdict.to_string(), outcome.verdict.to_string())
+        } else if !finding.is_repeated_by(outcome) {
+            ("failure", titles(expected), titles(outcome))
+        } else if finding.overrides.is_empty() && !finding.ends_like(outcome) {
+            // A run with overrides only has to fail in the same way, so that its file survives changes of the code.
+            let shown = |outcome: &RunResult| {
+                let digest = outcome.digest.map_or_else(|| "none".into(), |digest| format!("{digest:#018x}"));
+                format!("{digest} after {} ns", outcome.at_ns)
+            };
+            ("digest", shown(expected), shown(outcome))
+        } else {
+            return None;
+        };
+        let is_same_code = self.is_of_this_build() && has_same_programs;
+        if self.has_stopped_failing() {
+            let why = if is_same_code {
+                "although this program wrote the file; either the file or a limit was changed,\n    or the run is not deterministic: \
+                 `determinism` finds out"
+            } else {
+                "because the cause is fixed, or because the code has changed so that the seed means another run"
+            };
+            return Some(format!("it no longer fails ({}),\n    {why}", titles(expected)));
+        }
+        let why = if is_same_code && outcome.profile.is_loaded_from_file() {
+            "neither the story nor its programs have changed".to_owned()
+        } else if is_same_code {
+            format!(
+                "this program wrote the file, so the run is not deterministic: `determinism` finds out why{LIKELY_CAUSE}"
+            )
+        } else if !has_same_programs {
+            "with other programs or files the seed means another run".to_owned()
+        } else {
+            format!(
+                "another build wrote the file ({}), and the code may have changed since",
+                finding.stormglass
+            )
+        };
+        Some(format!("the run differs from its file: {what} was {then}, is {now};\n    {why}"))
+    }
 }

@@ -1,24 +1,21 @@
 //! `stormglass run`: one run of one story.
 
-use std::fs;
-use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use stormglass_sim::Seed;
 
-use super::CommandResult;
-use super::html::{FaultFreeRun, WITHOUT_FAULTS, excerpt, run_with_logs, run_with_trace, write_page};
-use super::output::{descriptor, output_file, write_output};
+use super::html::{FaultFreeRun, page_of, write_page};
+use super::output::output_file;
 use super::run_text::{self, Verbosity};
-use super::subject::{RunArgs, SelectedRun};
+use super::single_run::{OutcomeAndTrace, run_with_logs, run_with_trace, trace_to_file};
+use super::subject::RunArgs;
 use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, RunRequest};
-use crate::outcome::RunResult;
+use crate::outcome::StoryKind;
 use crate::report;
-use crate::report::html::HtmlReport;
 use crate::run::Catalog;
-use crate::support::{CommandError, FileKind, print_json, print_line, print_note};
+use crate::support::{CommandResult, FileKind, print_json, print_line, print_note};
 
 #[derive(Args)]
 #[command(mut_arg("seed", |it| it.help("Seed of the run [default: a random one, which is printed]")))]
@@ -46,78 +43,67 @@ pub(crate) struct RunCommand {
 }
 
 impl RunCommand {
+    /// Makes the run, prints its result, writes the requested files, and then suggests further commands.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let SelectedRun { request, file, .. } = self.run.subject_or(stories, Some(Seed::fresh().0))?;
-        let profile = stories.profile(&request.story);
-        // Only a shrunk finding has a summary. Its excerpt of events needs a trace.
-        let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
-        let comparison = FaultFreeRun::new(self.html.is_some())?;
-        let (outcome, trace) = match (&self.trace, &self.html) {
-            // Skip the trace: executables can print their logs directly, and tracing makes a run
-            // several times slower.
-            (None, None) if self.logs && profile.is_loaded_from_file() => {
-                (run_one(RunRequest { shows_logs: true, ..request.clone() }, self.limits)?, None)
-            }
-            (trace, _) if self.logs => run_with_logs(
-                comparison.recording(&request),
-                profile,
-                self.verbosity.verbose,
-                self.limits,
-                trace.as_deref(),
-            )?,
-            (trace, html) if html.is_some() || summary.is_some() => {
-                run_with_trace(comparison.recording(&request), self.limits, trace.as_deref())?
-            }
-            (Some(path), _) => (run_traced(request.clone(), self.limits, path)?, None),
-            (None, _) => (run_one(request.clone(), self.limits)?, None),
-        };
-        let reference = self.run.reference(stories, file.is_some(), &outcome, self.limits);
-        let mut debug = None;
+        let selected = self.run.select(stories, Some(Seed::fresh().0))?;
+        let request = &selected.request;
+        let story_kind = stories.profile(&request.story);
+        let shrink_summary = selected.shrink_summary();
+        let is_shrunk = shrink_summary.is_some();
+        let fault_free = FaultFreeRun::new(request, self.limits, self.html.as_deref())?;
+        let (outcome, trace) = self.make_run(fault_free.logged_request(), story_kind, is_shrunk)?;
+        let trace = trace.as_deref();
+        let run_arguments =
+            self.run.arguments_to_repeat(stories, selected.file.is_some(), &outcome, self.limits);
+
+        let mut suggestions = Vec::new();
         if self.json {
             print_json(&outcome)?;
         } else {
-            let excerpt = excerpt(&request, self.limits, &outcome, summary, trace.as_deref())?;
-            debug = excerpt.debug_line(&reference);
+            let excerpt = run_text::excerpt_of_run(request, self.limits, &outcome, shrink_summary, trace)?;
             print_line(&run_text::body(&outcome, &excerpt.text, stories, self.verbosity))?;
+            if outcome.violation().is_some() {
+                suggestions.push(report::command_line("replay", &format!("replay {run_arguments}")));
+            }
+            suggestions.extend(excerpt.debug_line(&run_arguments));
+            if !is_shrunk {
+                suggestions.extend(run_text::next(&outcome, &run_arguments, stories));
+            }
         }
-        self.history.write(&request, self.limits)?;
+        self.history.write(request, self.limits)?;
         if let Some(path) = &self.html {
-            let other = comparison.run_if_needed(&request, self.limits, &outcome, trace.as_deref())?;
-            let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-            let page = HtmlReport { summary, other, hides_other: true, ..HtmlReport::of(&outcome) };
-            write_page(path, stories, &reference, trace.as_deref(), page)?;
+            let passing = fault_free.trace_for(&outcome, trace)?;
+            let page = page_of(&outcome, shrink_summary, passing.as_deref());
+            write_page(path, stories, &run_arguments, trace, page)?;
         }
-        if !self.json {
-            let replay =
-                outcome.violation().map(|_| report::command_line("replay", &format!("replay {reference}")));
-            let next = run_text::next(&outcome, &reference, summary.is_some(), stories);
-            replay.into_iter().chain(debug).chain(next).try_for_each(|line| print_line(&line))?;
+        for line in suggestions {
+            print_line(&line)?;
         }
-        if file.is_some_and(|(_, finding)| finding.is_of_bug() && !finding.is_repeated_by(&outcome)) {
+        if selected.finding().is_some_and(|finding| finding.is_of_bug() && !finding.is_repeated_by(&outcome))
+        {
             print_note("this run lacks the failure of its finding; `replay` checks whether it is fixed");
         }
         Ok(outcome.verdict.exit_code())
     }
-}
 
-/// Runs one request and writes its trace to `path`, for which `-` is stdout.
-pub(super) fn run_traced(
-    request: RunRequest,
-    limits: Limits,
-    path: &Path,
-) -> Result<RunResult, CommandError> {
-    if descriptor(path).is_none() {
-        return run_one(RunRequest { trace: Some(std::path::absolute(path)?), ..request }, limits);
+    /// Makes the run. Traces it only if an output needs that, since tracing makes a run several times slower.
+    fn make_run(&self, request: RunRequest, story_kind: StoryKind, is_shrunk: bool) -> OutcomeAndTrace {
+        let trace_path = self.trace.as_deref();
+        if self.logs {
+            // Executables can print their logs without a trace.
+            if story_kind.is_loaded_from_file() && trace_path.is_none() && self.html.is_none() {
+                return Ok((run_one(RunRequest { shows_logs: true, ..request }, self.limits)?, None));
+            }
+            return run_with_logs(request, story_kind, self.verbosity.verbose, self.limits, trace_path);
+        }
+        // The text about a shrunk finding has an excerpt of the trace.
+        if self.html.is_some() || is_shrunk {
+            return run_with_trace(request, self.limits, trace_path);
+        }
+        let outcome = match trace_path {
+            Some(path) => trace_to_file(request, self.limits, path)?,
+            None => run_one(request, self.limits)?,
+        };
+        Ok((outcome, None))
     }
-    // The worker process cannot write to this process's descriptors, so pass the trace through a temporary file.
-    let folder = tempfile::tempdir()?;
-    let file = folder.path().join("trace.jsonl");
-    let outcome = run_one(RunRequest { trace: Some(file.clone()), ..request }, limits)?;
-    match fs::read(&file) {
-        Ok(trace) => write_output(path, &trace)?,
-        // The worker died before it wrote the trace.
-        Err(error) if error.kind() == ErrorKind::NotFound => {}
-        Err(error) => return Err(CommandError::Internal(format!("{}: {error}", file.display()))),
-    }
-    Ok(outcome)
 }

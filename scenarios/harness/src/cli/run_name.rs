@@ -8,7 +8,7 @@ use clap::Args;
 use super::{args, guess};
 use crate::outcome::names_story_file;
 use crate::story::Story;
-use crate::support::{CommandError, printable, shell_word};
+use crate::support::{CommandError, CommandResult, printable, shell_word};
 
 #[derive(Args, Default)]
 pub struct RunName {
@@ -51,8 +51,8 @@ fn names_finding(text: &str, stories: &[Story]) -> bool {
 impl RunName {
     /// Returns the story with its seed and bug, or `None` for a finding. The name of a story wins over a file
     /// with that name, such as a program called `raft`.
-    pub(super) fn parts(&self, stories: &[Story]) -> Result<Option<RunNameParts>, CommandError> {
-        let seed = agree("seed", self.seed, self.trailing_seed()?)?;
+    pub(super) fn parts(&self, stories: &[Story]) -> CommandResult<Option<RunNameParts>> {
+        let seed = given_once("seed", self.seed, self.trailing_seed()?)?;
         if names_finding(&self.what, stories) {
             if seed.is_some() || self.bug.is_some() {
                 let text = format!("{} has its own seed and bug; leave out --seed and --bug", self.what);
@@ -62,33 +62,34 @@ impl RunName {
         }
         let named = split(&self.what)?;
         Ok(Some(RunNameParts {
-            seed: agree("seed", named.seed, seed)?,
-            bug: agree("bug", named.bug, self.bug.clone())?,
+            seed: given_once("seed", named.seed, seed)?,
+            bug: given_once("bug", named.bug, self.bug.clone())?,
             story: named.story,
         }))
     }
 
-    fn trailing_seed(&self) -> Result<Option<u64>, CommandError> {
+    /// Returns the seed of `STORY SEED`. Any other words after the run are an error.
+    fn trailing_seed(&self) -> CommandResult<Option<u64>> {
         let Some(first) = self.rest.first() else { return Ok(None) };
-        args::seed(first).ok().filter(|_| self.rest.len() == 1).map(Some).ok_or_else(|| {
-            let is_kept = |word: &&String| !self.rest.contains(word);
-            let words = Vec::from_iter(guess::typed().iter().filter(is_kept).cloned());
-            let follows_json = guess::typed().windows(2).any(|pair| pair[0] == "--json" && pair[1] == *first);
-            // An existing file may be a second finding, which the suggested command would overwrite.
-            if follows_json && !Path::new(first).exists() {
-                return CommandError::Usage(format!(
-                    "--json takes no file in this command{} > {}",
-                    guess::suggestion(&words),
-                    shell_word(first)
-                ));
-            }
-            let text = format!("this command takes one run, but {} follows it", shell_word(first));
-            CommandError::Usage(text + &guess::suggestion(&words))
-        })
+        if self.rest.len() == 1
+            && let Ok(seed) = args::seed(first)
+        {
+            return Ok(Some(seed));
+        }
+        let without_rest: Vec<String> =
+            guess::typed().iter().filter(|word| !self.rest.contains(word)).cloned().collect();
+        let suggestion = guess::suggestion(&without_rest);
+        let word = shell_word(first);
+        let follows_json = guess::typed().windows(2).any(|pair| pair[0] == "--json" && pair[1] == *first);
+        // An existing file may be a second finding, which the suggested command would overwrite.
+        Err(CommandError::Usage(if follows_json && !Path::new(first).exists() {
+            format!("--json takes no file in this command{suggestion} > {word}")
+        } else {
+            format!("this command takes one run, but {word} follows it{suggestion}")
+        }))
     }
 
-    /// Returns the error for a story without its seed.
-    pub(super) fn missing_seed(&self) -> CommandError {
+    pub(super) fn missing_seed_error(&self) -> CommandError {
         let words = [guess::typed(), &["--seed".to_owned(), "1".to_owned()]].concat();
         let text = format!("{} is a story; add the seed of the run", shell_word(&self.what));
         CommandError::Usage(text + &guess::suggestion(&words))
@@ -98,20 +99,19 @@ impl RunName {
     pub(super) fn folder_error(&self) -> Option<CommandError> {
         let paths = Path::new(&self.what).read_dir().ok()?.flatten().map(|entry| entry.path());
         let first = paths.filter(|path| crate::campaign::SavedRun::load(path).is_ok()).min()?;
-        let replace =
-            |word: &String| if *word == self.what { first.display().to_string() } else { word.clone() };
-        let words = Vec::from_iter(guess::typed().iter().map(replace));
         let text = format!("{} is a folder; name one of its findings", shell_word(&self.what));
-        Some(CommandError::Usage(text + &guess::suggestion(&words)))
+        Some(CommandError::Usage(
+            text + &guess::suggestion_replacing(&self.what, &first.display().to_string()),
+        ))
     }
 }
 
 /// Merges a value that can be given in two places, and fails if the two differ.
-fn agree<T: Display + PartialEq>(
+fn given_once<T: Display + PartialEq>(
     noun: &str,
     one: Option<T>,
     other: Option<T>,
-) -> Result<Option<T>, CommandError> {
+) -> CommandResult<Option<T>> {
     match (one, other) {
         (Some(one), Some(other)) if one != other => Err(CommandError::Usage(printable(&format!(
             "the {noun} is given twice, as {one} and as {other}"
@@ -121,10 +121,11 @@ fn agree<T: Display + PartialEq>(
 }
 
 /// Parses `STORY[:SEED[:BUG]]`. The path of a story file may contain colons.
-fn split(text: &str) -> Result<RunNameParts, CommandError> {
+fn split(text: &str) -> CommandResult<RunNameParts> {
     let colons = text.rmatch_indices(':').map(|(at, _)| at);
-    let after_file = std::iter::once(text.len()).chain(colons).find(|at| names_story_file(&text[..*at]));
-    let (story, rest) = text.split_at(after_file.or(text.find(':')).unwrap_or(text.len()));
+    let file_end = std::iter::once(text.len()).chain(colons).find(|at| names_story_file(&text[..*at]));
+    let (story, rest) = text.split_at(file_end.or(text.find(':')).unwrap_or(text.len()));
+    // `rest` begins with a colon.
     let mut rest = rest.splitn(3, ':').skip(1);
     let seed = rest.next().map(args::seed).transpose();
     Ok(RunNameParts {

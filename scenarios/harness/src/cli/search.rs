@@ -6,7 +6,7 @@ use super::progress::Progress;
 use crate::campaign::{Limits, RunRequest, Schedules, cores, shard_of_environment};
 use crate::outcome::{RunResult, Verdict};
 use crate::story::Story;
-use crate::support::CommandError;
+use crate::support::CommandResult;
 
 /// Returns whether `fuzz` would take a shard from the environment, as in a CI job.
 pub fn has_shard_variable() -> bool {
@@ -25,23 +25,20 @@ pub struct SeedSearch {
 }
 
 /// Runs at most `seeds` seeds on all cores, from 0 upwards, until one fails.
-pub fn search(story: &Story, bug: Option<&str>, seeds: u64) -> Result<SeedSearch, CommandError> {
+pub fn search(story: &Story, bug: Option<&str>, seeds: u64) -> CommandResult<SeedSearch> {
     let progress = Progress::new(Some(seeds));
     let failure = RefCell::<Option<RunResult>>::default();
-    let (mut given, mut runs, mut events) = (0, 0, 0);
-    let mut next = || {
-        let more = given < seeds && failure.borrow().is_none();
-        given += u64::from(more);
-        more.then(|| Schedules::default().request(story, given - 1, bug))
-    };
+    let (mut runs, mut events) = (0, 0);
+    let mut requests = (0..seeds).map(|seed| Schedules::default().request(story, seed, bug));
+    let mut next = || if failure.borrow().is_none() { requests.next() } else { None };
     let mut done = |_: &RunRequest, outcome: RunResult| {
         progress.step();
         runs += 1;
         events += outcome.events;
         let mut failure = failure.borrow_mut();
-        let first = failure.as_ref().is_none_or(|failure| outcome.seed < failure.seed);
+        let is_lowest = failure.as_ref().is_none_or(|failure| outcome.seed < failure.seed);
         // Verdicts are ordered by severity. This selects undecided, violated and broken runs.
-        if outcome.verdict > Verdict::Excused && first {
+        if outcome.verdict > Verdict::Excused && is_lowest {
             *failure = Some(outcome);
         }
     };

@@ -1,22 +1,23 @@
 //! Runs a seed a second time, to detect executables that depend on something outside of the simulation.
 
+use super::single_run::repeat;
 use super::trace_diff::{TraceDiff, TracedRun, trace_diff};
 use crate::campaign::{Campaign, FirstRun, RunRequest, Workers};
 use crate::outcome::RunResult;
-use crate::run::inputs::changes::read_here;
+use crate::run::inputs::changes::files_read_from_host;
 use crate::run::{Catalog, inputs};
-use crate::support::{CommandError, print_note};
+use crate::support::{CommandResult, print_note};
 
 /// Runs a seed again, in another process. If it differs, prints the first event that does.
-pub fn repeats(workers: Workers, request: &RunRequest, first: &RunResult) -> Result<bool, CommandError> {
-    let second = workers.one().run_all(vec![request.clone()])?.remove(0);
+pub fn repeats(workers: Workers, request: &RunRequest, first: &RunResult) -> CommandResult<bool> {
+    let second = repeat(request.clone(), workers.limits())?;
     if !differ(first, &second) {
         return Ok(true);
     }
-    // Attribute the next reads of host files to this story, so that `read_here` can list those that changed.
+    // Note which host files the next runs read, to list those that have changed.
     inputs::read_for(&request.story);
     let folder = tempfile::tempdir()?;
-    let record = |name: &str| -> Result<TracedRun, CommandError> {
+    let record = |name: &str| -> CommandResult<TracedRun> {
         let path = folder.path().join(name);
         let (_, decisions) =
             workers.one().record(RunRequest { trace: Some(path.clone()), ..request.clone() })?;
@@ -24,26 +25,26 @@ pub fn repeats(workers: Workers, request: &RunRequest, first: &RunResult) -> Res
     };
     let difference = trace_diff(&record("first")?, &record("second")?);
     let program = difference.as_ref().and_then(TraceDiff::program).unwrap_or_else(|| "a program".to_owned());
-    let source = match read_here(&request.story, |noted| noted.has_changed) {
+    let source = match files_read_from_host(&request.story, |noted| noted.has_changed) {
         Some(paths) => format!("a file that has changed between them: {paths}"),
         None => "an instruction that a world does not control,\n    such as `rdrand` in generated code, `lsl` or `xbegin`".to_owned(),
     };
+    let RunRequest { seed, story, .. } = request;
+    let details = difference.map(|found| found.describe()).unwrap_or_default();
     print_note(format!(
-        "seed {} of {} gave two different runs, first in {program}.\n    The likely source is {source}\n{}",
-        request.seed,
-        request.story,
-        difference.map(|found| found.describe()).unwrap_or_default().trim_end()
+        "seed {seed} of {story} gave two different runs, first in {program}.\n    The likely source is {source}\n{}",
+        details.trim_end()
     ));
     Ok(false)
 }
 
 /// Returns the digest of a run, or `None` if its process died or it ran out of CPU time or memory.
 fn comparable_digest(run: &RunResult) -> Option<u64> {
-    run.digest.filter(|_| !run.is_cut_short())
+    if run.is_cut_short() { None } else { run.digest }
 }
 
 fn differ(first: &RunResult, second: &RunResult) -> bool {
-    comparable_digest(first).zip(comparable_digest(second)).is_some_and(|(first, second)| first != second)
+    matches!((comparable_digest(first), comparable_digest(second)), (Some(first), Some(second)) if first != second)
 }
 
 /// Checks that the first seed of each story file gives the same run from a boot snapshot as from a fresh start. Returns
@@ -52,26 +53,21 @@ pub(super) fn story_files_repeat(
     stories: &Catalog,
     workers: Workers,
     campaign: &Campaign,
-) -> Result<bool, CommandError> {
-    let mut all = true;
+) -> CommandResult<bool> {
+    let mut all_repeat = true;
     for story in campaign.tried_stories().filter(|story| stories.profile(story).is_loaded_from_file()) {
-        let request = match campaign.first_run(story) {
-            Some(FirstRun { request, outcome }) => {
-                // Without `may_branch`, the run uses no boot snapshot.
-                let alone = RunRequest { may_branch: false, ..request.clone() };
-                if comparable_digest(outcome).is_none()
-                    || !differ(outcome, &workers.one().run_all(vec![alone.clone()])?[0])
-                {
-                    continue;
-                }
-                // A program may have been rebuilt during the campaign, so compare two new runs before reporting this.
-                alone
+        let mut fresh = RunRequest::new(story, campaign.plan().from, None);
+        if let Some(FirstRun { request, outcome }) = campaign.first_run(story) {
+            fresh = RunRequest { may_branch: false, ..request.clone() };
+            if comparable_digest(outcome).is_none()
+                || !differ(outcome, &repeat(fresh.clone(), workers.limits())?)
+            {
+                continue;
             }
-            None => RunRequest::new(story, campaign.plan().from, None),
-        };
-        let branch =
-            workers.one().run_all(vec![RunRequest { may_branch: true, ..request.clone() }])?.remove(0);
-        all &= repeats(workers, &request, &branch)?;
+        }
+        // Compare two new runs: the campaign's is missing, or it differs, perhaps because a program was rebuilt.
+        let from_snapshot = repeat(RunRequest { may_branch: true, ..fresh.clone() }, workers.limits())?;
+        all_repeat &= repeats(workers, &fresh, &from_snapshot)?;
     }
-    Ok(all)
+    Ok(all_repeat)
 }

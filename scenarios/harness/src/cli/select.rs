@@ -6,16 +6,15 @@ use super::{guess, run_name};
 use crate::outcome::names_story_file;
 use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::{CommandError, print_note, printable, shell_word};
+use crate::support::{CommandError, CommandResult, print_note, printable, shell_word};
 
 /// Returns the stories that any of the patterns names, or all of them without a pattern.
 ///
 /// A pattern is a whole name, a system (`raft`), a prefix, or a story file; `-` may stand for `_`.
-pub(crate) fn stories<'a>(stories: &'a Catalog, patterns: &[String]) -> Result<Vec<&'a Story>, CommandError> {
-    let (files, names): (Vec<String>, Vec<String>) =
-        patterns.iter().cloned().partition(|it| names_story_file(it));
-    let mut chosen =
-        if names.is_empty() && !files.is_empty() { Vec::new() } else { by_name(stories, &names)? };
+pub(crate) fn stories<'a>(stories: &'a Catalog, patterns: &[String]) -> CommandResult<Vec<&'a Story>> {
+    let (files, names): (Vec<_>, Vec<_>) = patterns.iter().cloned().partition(|it| names_story_file(it));
+    let has_only_files = names.is_empty() && !files.is_empty();
+    let mut chosen = if has_only_files { Vec::new() } else { by_name(stories, &names)? };
     for file in files {
         let story = stories.file(&file).map_err(CommandError::Usage)?;
         if chosen.iter().all(|other| other.name() != story.name()) {
@@ -25,7 +24,7 @@ pub(crate) fn stories<'a>(stories: &'a Catalog, patterns: &[String]) -> Result<V
     Ok(chosen)
 }
 
-fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> Result<Vec<&'a Story>, CommandError> {
+fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> CommandResult<Vec<&'a Story>> {
     if stories.is_empty() {
         let text = "there are no stories to run".to_owned();
         return Err(CommandError::NoStory { name: patterns.first().cloned(), text });
@@ -33,37 +32,37 @@ fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> Result<Vec<&'a Stor
     if patterns.is_empty() {
         return Ok(stories.iter().collect());
     }
-    let mut chosen = vec![false; stories.len()];
+    let mut chosen = BTreeSet::new();
     for pattern in patterns {
-        let wanted = pattern.replace('-', "_");
-        let folder = format!("{}/", wanted.trim_end_matches('/'));
-        let matches = |test: &dyn Fn(&str) -> bool| -> Vec<usize> {
-            stories.iter().enumerate().filter(|(_, story)| test(story.name())).map(|(at, _)| at).collect()
-        };
-        // The first rule that matches any story wins: the whole name, a system, a prefix.
-        let found = [
-            matches(&|name| name == wanted),
-            matches(&|name| name.starts_with(&folder)),
-            matches(&|name| !wanted.is_empty() && name.starts_with(&wanted)),
-        ];
-        let Some(found) = found.into_iter().find(|found| !found.is_empty()) else {
-            if run_name::names_run(pattern, stories) {
-                let text = format!("{} names one run, but this command takes stories", shell_word(pattern));
-                return Err(CommandError::Usage(
-                    text + &guess::suggestion(&["replay".into(), pattern.clone()]),
-                ));
-            }
-            let names = stories.iter().flat_map(|story| [story.name(), story.system()]);
-            let text = unknown("story", pattern, names, "`list` shows them all");
-            return Err(CommandError::NoStory { name: Some(pattern.clone()), text });
-        };
-        found.into_iter().for_each(|at| chosen[at] = true);
+        chosen.extend(matching(stories, pattern)?);
     }
-    Ok(stories.iter().zip(chosen).filter(|(_, chosen)| *chosen).map(|(story, _)| story).collect())
+    Ok(chosen.into_iter().map(|index| &stories[index]).collect())
+}
+
+/// Returns the indexes of the stories that a pattern names: as a whole name, or else as a system, or else as a prefix.
+fn matching(stories: &[Story], pattern: &str) -> CommandResult<Vec<usize>> {
+    let wanted = pattern.replace('-', "_");
+    let folder = format!("{}/", wanted.trim_end_matches('/'));
+    let is_whole_name = |name: &str| name == wanted;
+    let is_system = |name: &str| name.starts_with(&folder);
+    let is_prefix = |name: &str| !wanted.is_empty() && name.starts_with(&wanted);
+    for matches in [&is_whole_name as &dyn Fn(&str) -> bool, &is_system, &is_prefix] {
+        let found: Vec<usize> = (0..stories.len()).filter(|index| matches(stories[*index].name())).collect();
+        if !found.is_empty() {
+            return Ok(found);
+        }
+    }
+    if run_name::names_run(pattern, stories) {
+        let text = format!("{} names one run, but this command takes stories", shell_word(pattern));
+        return Err(CommandError::Usage(text + &guess::suggestion(&["replay".into(), pattern.into()])));
+    }
+    let names = stories.iter().flat_map(|story| [story.name(), story.system()]);
+    let text = unknown("story", pattern, names, "`list` shows them all");
+    Err(CommandError::NoStory { name: Some(pattern.into()), text })
 }
 
 /// Returns the one story that a pattern names. The name of a built-in system selects its main story.
-pub(crate) fn story<'a>(all: &'a Catalog, pattern: &str) -> Result<&'a Story, CommandError> {
+pub(crate) fn story<'a>(all: &'a Catalog, pattern: &str) -> CommandResult<&'a Story> {
     let found = stories(all, &[pattern.to_owned()])?;
     let main = found.iter().find(|story| story.is_main && story.system() == pattern.trim_end_matches('/'));
     match (&found[..], main) {
@@ -93,20 +92,18 @@ pub(crate) fn with_bug<'a>(
     all: &'a [Story],
     chosen: Vec<&'a Story>,
     bug: Option<&str>,
-) -> Result<Vec<&'a Story>, CommandError> {
+) -> CommandResult<Vec<&'a Story>> {
     let Some(bug) = bug else { return Ok(chosen) };
     let has_bug = |system: &str| bugs_of(all, system).any(|known| known == bug);
-    let able: Vec<&Story> = chosen.iter().filter(|story| has_bug(story.system())).copied().collect();
-    if !able.is_empty() {
-        return Ok(able);
+    let plantable: Vec<&Story> = chosen.iter().filter(|story| has_bug(story.system())).copied().collect();
+    if !plantable.is_empty() {
+        return Ok(plantable);
     }
     let systems: BTreeSet<&str> = chosen.iter().map(|story| story.system()).collect();
     if let Some(owner) = all.iter().map(Story::system).find(|system| has_bug(system)) {
-        let systems: Vec<&str> = systems.into_iter().collect();
-        return Err(CommandError::usage(format!(
-            "`{bug}` is a bug of {owner}: it cannot be planted in stories of {}",
-            systems.join(", ")
-        )));
+        let systems = systems.into_iter().collect::<Vec<_>>().join(", ");
+        let text = format!("`{bug}` is a bug of {owner}: it cannot be planted in stories of {systems}");
+        return Err(CommandError::Usage(text));
     }
     let known = systems.iter().flat_map(|system| bugs_of(all, system));
     Err(CommandError::usage(unknown("bug", bug, known, "`list` shows them with their stories")))
@@ -132,12 +129,12 @@ mod tests {
         ])
     }
 
-    fn names(patterns: &[&str]) -> Result<Vec<&'static str>, CommandError> {
+    fn names(patterns: &[&str]) -> CommandResult<Vec<&'static str>> {
         let patterns: Vec<String> = patterns.iter().map(|pattern| (*pattern).to_owned()).collect();
         stories(&catalog(), &patterns).map(|found| found.iter().map(|story| story.name()).collect())
     }
 
-    fn usage_text<T>(result: Result<T, CommandError>) -> String {
+    fn usage_text<T>(result: CommandResult<T>) -> String {
         match result {
             Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => text,
             _ => panic!("a usage error was expected"),
@@ -164,8 +161,11 @@ mod tests {
     #[test]
     fn a_bug_is_planted_in_the_stories_of_its_system_only() {
         let all = catalog();
-        let able = with_bug(&all, stories(&all, &[]).unwrap(), Some("late-ack")).unwrap();
-        assert_eq!(able.iter().map(|story| story.name()).collect::<Vec<_>>(), ["kv/lost_reply", "kv/lock"]);
+        let plantable = with_bug(&all, stories(&all, &[]).unwrap(), Some("late-ack")).unwrap();
+        assert_eq!(
+            plantable.iter().map(|story| story.name()).collect::<Vec<_>>(),
+            ["kv/lost_reply", "kv/lock"]
+        );
         let other = with_bug(&all, vec![&all[0]], Some("stale-read"));
         assert!(
             usage_text(other)

@@ -6,11 +6,11 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 
-use super::CommandResult;
-use super::html::{FaultFreeRun, WITHOUT_FAULTS, cause, repeat_with_trace, write_page};
+use super::html::{FaultFreeRun, page_of, write_page};
 use super::output::{descriptor, output_file, output_or, write_output};
 use super::progress::Progress;
-use super::run_text::Verbosity;
+use super::run_text::{Verbosity, excerpt_of_trace};
+use super::single_run::{repeat, repeat_with_trace};
 use super::subject::{RunArgs, SelectedRun};
 use crate::campaign::{OnExt4, RunRequest, SavedRun, TimeBudget, Workers, build};
 use crate::diagnosis::shrink::{
@@ -18,11 +18,10 @@ use crate::diagnosis::shrink::{
 };
 use crate::outcome::{Failure, RunResult, StoryKind, Tolerance};
 use crate::report;
-use crate::report::html::HtmlReport;
 use crate::run::Catalog;
 use crate::support::{
-    CommandError, FileKind, counted, duration, interrupt, print_json, print_line, print_note, printable,
-    shell_word, wrapped,
+    CommandError, CommandResult, FileKind, counted, duration, interrupt, print_json, print_line, print_note,
+    printable, shell_word, wrapped,
 };
 
 #[derive(Args)]
@@ -75,12 +74,12 @@ struct ShrinkJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     on_ext4: Option<&'a OnExt4>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    other: Option<&'a SavedOther>,
+    other: Option<&'a SavedOtherFailure>,
 }
 
 /// A much smaller run with another failure, which has a file of its own.
 #[derive(Serialize)]
-struct SavedOther {
+struct SavedOtherFailure {
     file: PathBuf,
     failure: String,
     after: String,
@@ -88,17 +87,14 @@ struct SavedOther {
     operations: usize,
 }
 
-impl SavedOther {
+impl SavedOtherFailure {
     /// Saves the run in `findings/` and not next to `--output`, which may be in a corpus. There, a finding of an
     /// unfixed bug would make later campaigns fail.
-    fn save(
-        OtherFailure { finding, size }: &OtherFailure,
-        stories: &Catalog,
-    ) -> Result<SavedOther, CommandError> {
+    fn save(OtherFailure { finding, size }: &OtherFailure, stories: &Catalog) -> CommandResult<Self> {
         let file = Path::new("findings").join(finding.file_name()).with_extension("other.json");
         let file = output_or(None, file, FileKind::Finding)?;
         write(&file, &finding.text_with_inputs(stories, &file)?)?;
-        Ok(SavedOther {
+        Ok(SavedOtherFailure {
             file,
             failure: finding.expected.as_ref().map(report::titles).unwrap_or_default(),
             after: size.to_string(),
@@ -107,9 +103,9 @@ impl SavedOther {
         })
     }
 
-    fn text(&self, reference: &str) -> String {
+    fn text(&self, run_arguments: &str) -> String {
         let details = wrapped(&printable(&format!("failure: {}\nneeds:   {}", self.failure, self.after)), 2);
-        let replay = report::command_line("replay", &format!("replay {reference}"));
+        let replay = report::command_line("replay", &format!("replay {run_arguments}"));
         format!(
             "A much smaller run fails in another way. It may show the same bug, or another one:\n{details}\n{replay}"
         )
@@ -117,8 +113,8 @@ impl SavedOther {
 }
 
 /// Returns the default budget for shrinking. Stories with executables get a CPU budget, since their runs are slow.
-pub(super) fn effort(profile: StoryKind, workers: Workers) -> ShrinkBudget {
-    let effort = ShrinkBudget {
+pub(super) fn default_budget(story_kind: StoryKind, workers: Workers) -> ShrinkBudget {
+    let untimed = ShrinkBudget {
         workers,
         budget: 5000,
         time: TimeBudget::UNLIMITED,
@@ -126,50 +122,17 @@ pub(super) fn effort(profile: StoryKind, workers: Workers) -> ShrinkBudget {
         keeps_many_delays: false,
     };
     let time = TimeBudget::Cpu(Duration::from_secs(60));
-    match profile {
+    match story_kind {
         // `is_costly` selects a search that tries few candidates. That does not suit a command, whose only faults are
         // thread stalls, spread over many small random streams.
-        StoryKind::Command | StoryKind::Executables => ShrinkBudget { time, ..effort },
-        StoryKind::StoryFile => ShrinkBudget { time, is_costly: true, ..effort },
-        StoryKind::Linked | StoryKind::Maelstrom => effort,
-    }
-}
-
-/// Returns the ids of the failures that shrinking must preserve: `wanted` if set, or else the
-/// finding's ids. Fails if the run lacks these failures, to avoid shrinking a different bug.
-fn ids_to_keep(
-    subject: &SelectedRun,
-    wanted: Option<String>,
-    workers: Workers,
-) -> Result<Vec<String>, CommandError> {
-    let id = |failure: &Failure| failure.identity.id();
-    let finding = subject.file.as_ref().map(|(_, finding)| finding).filter(|it| it.is_of_bug());
-    let stored = finding.map(SavedRun::failures).unwrap_or_default();
-    let has_changed = finding.is_some_and(|it| subject.source.differs || it.stormglass != build());
-    // With the same build and inputs the stored ids are still valid. Otherwise a new run must supply them.
-    if wanted.is_none() && !has_changed {
-        return Ok(stored.into_iter().map(id).collect());
-    }
-    let outcome = workers.one().run_all(vec![subject.request.clone()])?.remove(0);
-    let is_meant = |now: &&Failure| match &wanted {
-        Some(wanted) => now.ids().any(|id| id == *wanted),
-        None => stored.iter().any(|it| it.recurs_as(now, Tolerance::OtherBuild)),
-    };
-    let ids = Vec::from_iter(outcome.failures.iter().filter(is_meant).map(id));
-    match wanted {
-        Some(wanted) if ids.is_empty() => Err(CommandError::usage(format!(
-            "--failure {wanted}: the ids of this run's failures are [{}]",
-            Vec::from_iter(outcome.failures.iter().map(id)).join(", ")
-        ))),
-        None if finding.is_some_and(|it| !it.is_repeated_by(&outcome)) => Err(CommandError::usage(
-            "the programs have changed, and the run no longer has the finding's failure;\n    `replay` searches for one that does",
-        )),
-        _ => Ok(ids),
+        StoryKind::Command | StoryKind::Executables => ShrinkBudget { time, ..untimed },
+        StoryKind::StoryFile => ShrinkBudget { time, is_costly: true, ..untimed },
+        StoryKind::Linked | StoryKind::Maelstrom => untimed,
     }
 }
 
 /// Returns the faults of a finding as a `sequence` for a story file.
-fn sequence(outcome: &RunResult) -> String {
+fn sequence_text(outcome: &RunResult) -> String {
     if outcome.faults.is_empty() {
         return "the run has no faults that a `sequence` can express".to_owned();
     }
@@ -204,40 +167,34 @@ fn is_stream(path: &Path) -> bool {
     descriptor(path).is_some() || path.metadata().is_ok_and(|found| !found.is_file())
 }
 
-fn write(path: &Path, finding: &[u8]) -> Result<(), CommandError> {
-    write_output(path, finding)
-        .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))
+fn write(path: &Path, finding: &[u8]) -> CommandResult<()> {
+    write_output(path, finding).map_err(|error| CommandError::of_file(path, error))
 }
 
 impl ShrinkCommand {
+    /// Shrinks the run, saves the smallest one as a finding, and reports it as JSON or as text.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
-        let default = match &subject.file {
-            Some((path, _)) => path.with_extension("min.json"),
-            None => Path::new("findings").join(format!("{}.min.json", subject.request.name())),
-        };
-        let path = output_or(self.output.clone(), default, FileKind::Finding)?;
-        let mut effort = effort(subject.profile(stories), self.workers);
+        let path = output_or(self.output.clone(), subject.default_output("min.json"), FileKind::Finding)?;
+        let mut budget = default_budget(subject.profile(stories), self.workers);
         if self.sequence && stories.profile(&subject.request.story) != StoryKind::StoryFile {
             return Err(CommandError::usage("--sequence: only a story file can have a `sequence`"));
         }
-        if let Some(budget) = self.budget {
-            (effort.budget, effort.time) = (budget, TimeBudget::UNLIMITED);
+        if let Some(max_runs) = self.budget {
+            budget = ShrinkBudget { budget: max_runs, time: TimeBudget::UNLIMITED, ..budget };
         }
-        effort.time = self.time.map_or(effort.time, TimeBudget::Real);
-        let ids = ids_to_keep(&subject, self.failure.clone(), self.workers)?;
-        let shrunk = self.search(subject, &ids, &effort, stories, &path)?;
+        budget.time = self.time.map_or(budget.time, TimeBudget::Real);
+        let shrunk = self.search(subject, &budget, stories, &path)?;
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
         let finding = SavedRun { summary: shrunk.summary(), ..shrunk.finding.clone() };
         // Here `baseline` is how often similar runs fail, which `replay` needs to verify a fix.
         write(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline.clone())?)?;
-        // Find out whether the failure also occurs under the ext4 model of the file system.
-        let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, effort.time)?;
-        let other = shrunk.other.as_ref().and_then(|other| {
-            let warn = |why: &_| {
-                print_note(format!("warning: a smaller run with another failure is not saved: {why}"))
-            };
-            SavedOther::save(other, stories).inspect_err(warn).ok()
+        // Find out whether the failure also occurs on a file system that behaves like ext4.
+        let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, budget.time)?;
+        let other = shrunk.other.as_ref().map(|other| SavedOtherFailure::save(other, stories)).transpose();
+        let other = other.unwrap_or_else(|why| {
+            print_note(format!("warning: a smaller run with another failure is not saved: {why}"));
+            None
         });
         if self.json {
             print_json(&ShrinkJson {
@@ -256,31 +213,65 @@ impl ShrinkCommand {
             })?;
         }
         if !self.json || self.html.is_some() {
-            let lines = self.summary_lines(&shrunk, effort.is_costly, on_ext4);
-            self.show(&finding, &outcome, &lines, stories, &path)?;
+            let lines = self.summary_lines(&shrunk, budget.is_costly, on_ext4);
+            self.show(&finding, &lines, stories, &path)?;
         }
-        // Suggest shrinking again if a fault or an operation may still be removable.
-        if !self.json && shrunk.minimal < Minimality::Operations {
-            print_line(&report::command_line("next", &format!("shrink {}", self.reference(&path))))?;
-        }
-        if let Some(other) = other.filter(|_| !self.json) {
-            print_line(&other.text(&self.reference(&other.file)))?;
+        if !self.json {
+            // Suggest shrinking again if a fault or an operation may still be removable.
+            if shrunk.minimal < Minimality::Operations {
+                print_line(&report::command_line("next", &format!("shrink {}", self.run_arguments(&path))))?;
+            }
+            if let Some(other) = other {
+                print_line(&other.text(&self.run_arguments(&other.file)))?;
+            }
         }
         if self.sequence {
-            print_line(&sequence(&outcome))?;
+            print_line(&sequence_text(&outcome))?;
         }
         Ok(outcome.verdict.exit_code())
+    }
+
+    /// Returns the ids of the failures that shrinking must preserve: that of `--failure`, or else the finding's. Fails if
+    /// the run lacks them, to avoid shrinking a different bug.
+    fn ids_to_keep(&self, subject: &SelectedRun) -> CommandResult<Vec<String>> {
+        let id_of = |failure: &Failure| failure.identity.id();
+        let rerun = || repeat(subject.request.clone(), self.workers.limits());
+        if let Some(wanted) = &self.failure {
+            let failures = rerun()?.failures;
+            let is_wanted = |failure: &&Failure| failure.ids().any(|id| id == *wanted);
+            let ids: Vec<String> = failures.iter().filter(is_wanted).map(id_of).collect();
+            if ids.is_empty() {
+                let all = failures.iter().map(id_of).collect::<Vec<_>>().join(", ");
+                let text = format!("--failure {wanted}: the ids of this run's failures are [{all}]");
+                return Err(CommandError::Usage(text));
+            }
+            return Ok(ids);
+        }
+        let Some(finding) = subject.finding().filter(|it| it.is_of_bug()) else { return Ok(Vec::new()) };
+        let saved = finding.failures();
+        // With the same build and inputs the saved ids are still valid. Otherwise a new run must supply them.
+        if !subject.source.has_other_inputs && finding.stormglass == build() {
+            return Ok(saved.into_iter().map(id_of).collect());
+        }
+        let outcome = rerun()?;
+        if !finding.is_repeated_by(&outcome) {
+            return Err(CommandError::usage(
+                "the programs have changed, and the run no longer has the finding's failure;\n    `replay` searches for one that does",
+            ));
+        }
+        let was_saved = |now: &&Failure| saved.iter().any(|then| then.recurs_as(now, Tolerance::OtherBuild));
+        Ok(outcome.failures.iter().filter(was_saved).map(id_of).collect())
     }
 
     /// Shrinks the run. However that ends, the smallest run so far is in the file at `path`.
     fn search(
         &self,
         subject: SelectedRun,
-        ids: &[String],
-        effort: &ShrinkBudget,
+        budget: &ShrinkBudget,
         stories: &Catalog,
         path: &Path,
-    ) -> Result<ShrinkResult, CommandError> {
+    ) -> CommandResult<ShrinkResult> {
+        let ids = self.ids_to_keep(&subject)?;
         let _signals = interrupt::catch();
         let progress = Progress::searching();
         let mut smallest = None;
@@ -288,26 +279,25 @@ impl ShrinkCommand {
             let text = smallest.insert(finding.text_with_inputs(stories, path)?);
             if is_stream(path) { Ok(()) } else { write(path, text) }
         };
-        let shrunk = shrink_and_save(
-            subject.request,
-            ids,
-            effort,
-            &mut |size| progress.message(size.progress()),
-            &mut save,
-        );
+        let request = subject.request;
+        let shrunk =
+            shrink_and_save(request, &ids, budget, &mut |size| progress.message(size.progress()), &mut save);
         drop(progress);
-        if let Some(text) = smallest.filter(|_| shrunk.is_err() && interrupt::signal().is_some()) {
+        if shrunk.is_err()
+            && interrupt::signal().is_some()
+            && let Some(text) = smallest
+        {
             write(path, &text)?;
-            let next = report::command_line("next", &format!("shrink {}", self.reference(path)));
+            let next = report::command_line("next", &format!("shrink {}", self.run_arguments(path)));
             print_note(format!("the smallest run so far is saved, but it is not minimal yet\n{next}"));
         }
         shrunk
     }
 
     /// Returns the arguments that name the result in another command.
-    fn reference(&self, path: &Path) -> String {
+    fn run_arguments(&self, path: &Path) -> String {
         let file = if is_stream(path) { "FILE".to_owned() } else { shell_word(&path.to_string_lossy()) };
-        file + &self.run.options(self.workers.limits())
+        file + &self.run.unsaved_options(self.workers.limits())
     }
 
     fn summary_lines(&self, shrunk: &ShrinkResult, is_costly: bool, on_ext4: Option<OnExt4>) -> String {
@@ -322,34 +312,30 @@ impl ShrinkCommand {
     }
 
     /// Prints the shrunk failure above `lines`, and writes its HTML report.
-    fn show(
-        &self,
-        finding: &SavedRun,
-        outcome: &RunResult,
-        lines: &str,
-        stories: &Catalog,
-        path: &Path,
-    ) -> Result<(), CommandError> {
+    fn show(&self, finding: &SavedRun, lines: &str, stories: &Catalog, path: &Path) -> CommandResult<()> {
+        let outcome = finding.expected.as_ref().expect("a new finding has an outcome");
         let request = finding.request();
         let limits = self.workers.limits();
         let summary = finding.summary.as_deref();
-        let comparison = FaultFreeRun::new(self.html.is_some())?;
-        let recording =
-            RunRequest { follows: outcome.disputed_value.clone(), ..comparison.recording(&request) };
-        let (traced, trace) = repeat_with_trace(recording, limits, None)?;
+        let run_arguments = self.run_arguments(path);
+        let fault_free = FaultFreeRun::new(&request, limits, self.html.as_deref())?;
+        let follows = outcome.disputed_value.clone();
+        let (traced, trace) =
+            repeat_with_trace(RunRequest { follows, ..fault_free.logged_request() }, limits)?;
+        let trace = trace.as_deref();
         if !self.json {
             let verdict = report::verdict(outcome, self.verbosity.verbose);
             let lists_faults = self.verbosity.verbose || outcome.profile == StoryKind::StoryFile;
             let faults = if lists_faults { report::weather(outcome) } else { String::new() };
-            let excerpt = cause(outcome, summary, trace.as_deref())?;
+            let excerpt = excerpt_of_trace(outcome, summary, trace)?;
             print_line(&format!("{verdict}\n{}{faults}{lines}", excerpt.text))?;
-            print_line(&report::command_line("replay", &format!("replay {}", self.reference(path))))?;
-            excerpt.debug_line(&self.reference(path)).map_or(Ok(()), |line| print_line(&line))?;
+            print_line(&report::command_line("replay", &format!("replay {run_arguments}")))?;
+            if let Some(line) = excerpt.debug_line(&run_arguments) {
+                print_line(&line)?;
+            }
         }
         let Some(html) = &self.html else { return Ok(()) };
-        let other = comparison.run_if_needed(&request, limits, &traced, trace.as_deref())?;
-        let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-        let page = HtmlReport { summary, other, hides_other: true, ..HtmlReport::of(&traced) };
-        write_page(html, stories, &self.reference(path), trace.as_deref(), page)
+        let passing = fault_free.trace_for(&traced, trace)?;
+        write_page(html, stories, &run_arguments, trace, page_of(&traced, summary, passing.as_deref()))
     }
 }

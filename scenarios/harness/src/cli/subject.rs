@@ -1,8 +1,9 @@
-//! Resolves the arguments of a command to the run that they name, and loads the recorded inputs with which a finding
-//! replays.
+//! Resolves the arguments of a command to its *subject*: the one run that they name, by story and seed or as a finding.
+//!
+//! The finding of a story file has *recorded inputs*, copies of the programs and files that its run has read, which a
+//! *manifest* lists. This file also decides whether the command uses those, or the *current* ones on the host.
 
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use clap::{Args, ValueEnum};
 use stormglass_sim::World;
 
 use super::run_name::{RunName, RunNameParts};
+use super::single_run::repeat;
 use super::{args, guess, select};
 use crate::campaign::{Attachments, Limits, RunRequest, SavedRun, Schedules, story_near};
 use crate::faults::StrategyMix;
@@ -17,10 +19,10 @@ use crate::outcome::{RunResult, StoryKind, ViolationKind};
 use crate::run::Catalog;
 use crate::run::inputs::changes::{InputChanges, listed};
 use crate::run::inputs::{self, FOLDER, InputStore, Manifest, TrustedStories};
-use crate::run::visit::visit;
+use crate::run::visit::run_with_retries;
 use crate::story::ThreadPolicy;
-use crate::support::inputs::changes;
-use crate::support::{CommandError, print_note, printable, shell_word};
+use crate::support::inputs::changed_hashes;
+use crate::support::{CommandError, CommandResult, begins_with, print_note, printable, shell_word};
 
 /// The arguments that name a run.
 #[derive(Args, Default)]
@@ -63,35 +65,34 @@ pub struct SelectedRun {
 /// Where the inputs of a run come from.
 #[derive(Default)]
 pub(super) struct InputSource {
-    /// The list of the finding's recorded inputs, if the run uses them instead of the host's files.
-    pub(super) manifest: Option<Manifest>,
+    /// The finding's recorded inputs, if the run uses them instead of the host's files.
+    pub(super) recording: Option<Manifest>,
     /// How the host's files and environment variables differ from the recorded ones.
     pub(super) changes: InputChanges,
     /// Whether the run has other inputs than its finding had, as far as is known.
-    pub(super) differs: bool,
+    pub(super) has_other_inputs: bool,
 }
 
 /// Returns whether a file is a bundle, by its name or its first bytes.
 pub fn is_bundle(path: &Path) -> bool {
     const GZIP: [u8; 2] = [0x1f, 0x8b];
-    let mut start = [0; 2];
-    path.is_file()
-        && (path.extension().is_some_and(|it| it == "bundle")
-            || File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == GZIP)
+    path.is_file() && (path.extension().is_some_and(|it| it == "bundle") || begins_with(path, &GZIP))
 }
 
 /// Returns the manifest of a finding, if this host can replay its recording.
 pub(crate) fn replayable_manifest(finding: &Path) -> Option<Manifest> {
-    manifest_of(finding).ok()?.filter(|it| it.check_architecture().is_ok() && it.verify().is_ok())
+    let manifest = manifest_of(finding).ok()??;
+    (manifest.check_architecture().is_ok() && manifest.verify().is_ok()).then_some(manifest)
 }
 
 /// Reads the manifest of a finding; `None` if it names none, or the store lacks it.
 pub fn manifest_of(finding: &Path) -> io::Result<Option<Manifest>> {
-    Attachments::read(finding).inputs.map_or(Ok(None), |hash| InputStore::next_to(finding)?.manifest(&hash))
+    let Some(hash) = Attachments::read(finding).inputs else { return Ok(None) };
+    InputStore::next_to(finding)?.manifest(&hash)
 }
 
 /// Describes the finding in a file by its run and the version that wrote it.
-pub fn describe_finding(path: &Path) -> Result<String, CommandError> {
+pub fn describe_finding(path: &Path) -> CommandResult<String> {
     let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
     let lineage = finding.request().lineage();
     let name =
@@ -101,185 +102,212 @@ pub fn describe_finding(path: &Path) -> Result<String, CommandError> {
 
 impl RunArgs {
     /// Returns the run, and makes this command use its inputs. Fails if its story or its bug does not exist.
-    pub fn subject(&self, stories: &Catalog) -> Result<SelectedRun, CommandError> {
-        self.subject_or(stories, None)
+    pub fn subject(&self, stories: &Catalog) -> CommandResult<SelectedRun> {
+        self.select(stories, None)
     }
 
     /// Like `subject`, but uses `default_seed` if the arguments name no seed.
-    pub(super) fn subject_or(
-        &self,
-        stories: &Catalog,
-        default_seed: Option<u64>,
-    ) -> Result<SelectedRun, CommandError> {
+    pub(super) fn select(&self, stories: &Catalog, default_seed: Option<u64>) -> CommandResult<SelectedRun> {
         let what = &self.name.what;
         let mut subject = match self.name.parts(stories)? {
-            None => self.open(stories)?,
+            None => self.open_finding(stories)?,
             Some(RunNameParts { story, seed, bug }) => {
-                let story = select::story(stories, &story).map_err(|error| self.explain(error))?;
-                let seed = seed.or(default_seed).ok_or_else(|| self.name.missing_seed())?;
-                SelectedRun {
-                    request: RunRequest::new(story.name(), seed, bug.as_deref()),
-                    file: None,
-                    source: InputSource::default(),
-                }
+                let story =
+                    select::story(stories, &story).map_err(|error| self.explain_unknown_story(error))?;
+                let seed = seed.or(default_seed).ok_or_else(|| self.name.missing_seed_error())?;
+                let request = RunRequest::new(story.name(), seed, bug.as_deref());
+                SelectedRun { request, file: None, source: InputSource::default() }
             }
         };
-        if self.inputs == Some(InputArgs::Recorded) && subject.source.manifest.is_none() {
+        if self.inputs == Some(InputArgs::Recorded) && subject.source.recording.is_none() {
             return Err(CommandError::usage(format!("--inputs recorded: {what} has no recorded inputs")));
         }
         let story = select::story(stories, &subject.request.story)?;
         // This only checks that the bug can be planted in the story.
         select::with_bug(stories, vec![story], subject.request.bug.as_deref())?;
         subject.request.story = story.name().into();
-        stories.advice(story.name()).into_iter().for_each(print_note);
-        match (&subject.file, self.schedule) {
-            (None, schedules) => {
-                let request = &mut subject.request;
-                *request = schedules.unwrap_or_default().request(story, request.seed, request.bug.as_deref());
-                request.rules.strategy = self.strategy.unwrap_or_default();
-                request.rules.settings.pinned = self.pins.values();
-                Ok(subject)
-            }
-            (Some(_), _) if !self.pins.values().is_empty() => {
-                Err(CommandError::usage(format!("{what} names its own settings; leave out --setting")))
-            }
-            (Some(_), _) if self.strategy.is_some() => {
-                Err(CommandError::usage(format!("{what} names its own faults; leave out --strategy")))
-            }
-            (Some((_, finding)), Some(schedules)) => Err(CommandError::usage(format!(
-                "--schedule {schedules}: {what} describes a run under {}; leave out --schedule",
-                finding.schedule
-            ))),
-            (Some(_), None) => Ok(subject),
+        if let Some(warning) = stories.replay_warning(story.name()) {
+            print_note(warning);
         }
+        let Some(finding) = subject.finding() else {
+            let request = &mut subject.request;
+            *request = self.schedule.unwrap_or_default().request(story, request.seed, request.bug.as_deref());
+            request.rules.strategy = self.strategy.unwrap_or_default();
+            request.rules.settings.pinned = self.pins.values();
+            return Ok(subject);
+        };
+        // A finding determines its run, so refuse the options that would change it.
+        let conflict = if !self.pins.values().is_empty() {
+            format!("{what} names its own settings; leave out --setting")
+        } else if self.strategy.is_some() {
+            format!("{what} names its own faults; leave out --strategy")
+        } else if let Some(given) = self.schedule {
+            let saved = finding.schedule;
+            format!("--schedule {given}: {what} describes a run under {saved}; leave out --schedule")
+        } else {
+            return Ok(subject);
+        };
+        Err(CommandError::Usage(conflict))
     }
 
     /// Replaces the error about an unknown story if the argument is a seed or a folder of findings.
-    fn explain(&self, error: CommandError) -> CommandError {
+    fn explain_unknown_story(&self, error: CommandError) -> CommandError {
         let what = &self.name.what;
         if args::seed(what).is_err() {
             return self.name.folder_error().unwrap_or(error);
         }
-        let complete = |word: &String| if word == what { format!("STORY:{what}") } else { word.clone() };
-        let words = Vec::from_iter(guess::typed().iter().map(complete));
-        CommandError::Usage(format!(
-            "seed {what} needs a story: a TOML file, or a name from `list`{}",
-            guess::suggestion(&words)
-        ))
+        let suggestion = guess::suggestion_replacing(what, &format!("STORY:{what}"));
+        CommandError::Usage(format!("seed {what} {}{suggestion}", guess::NEEDS_STORY))
     }
 
     /// Returns the arguments with which another command repeats the run that has this outcome.
-    pub(super) fn reference(
+    pub(super) fn arguments_to_repeat(
         &self,
         stories: &Catalog,
-        is_file: bool,
+        is_finding: bool,
         outcome: &RunResult,
         mut limits: Limits,
     ) -> String {
-        // A lowered limit only matters to a run that has reached it.
-        let usual = select::story(stories, &outcome.story)
-            .ok()
-            .and_then(|it| it.timeout)
-            .unwrap_or(Limits::default().timeout());
+        // Omit a lowered CPU limit, unless the run has reached it.
+        let story_limit = select::story(stories, &outcome.story).ok().and_then(|story| story.timeout);
+        let usual_limit = story_limit.unwrap_or(Limits::default().timeout());
         let has_ended_in_time =
             outcome.digest.is_some() && outcome.violation_kind() != Some(ViolationKind::OutOfTime);
-        limits.timeout.take_if(|limit| has_ended_in_time && *limit <= usual);
-        let mut words = if is_file { shell_word(&self.name.what) } else { outcome.reference() };
-        let inputs = self.inputs.and_then(|inputs| inputs.to_possible_value());
-        words.extend(inputs.map(|inputs| format!(" --inputs {}", inputs.get_name())));
-        words + &self.options(limits)
+        limits.timeout.take_if(|limit| has_ended_in_time && *limit <= usual_limit);
+        let mut words = if is_finding { shell_word(&self.name.what) } else { outcome.reference() };
+        if let Some(inputs) = self.inputs.and_then(|inputs| inputs.to_possible_value()) {
+            words += &format!(" --inputs {}", inputs.get_name());
+        }
+        words + &self.unsaved_options(limits)
     }
 
     /// Returns the options that the run needs and no finding records, each after a space.
-    pub(super) fn options(&self, limits: Limits) -> String {
-        let mut words = String::from_iter(self.allow_host_commands.then_some(" --allow-host-commands"));
-        words.extend(limits.timeout.map(|limit| format!(" --cpu-limit {}s", limit.as_secs_f64())));
-        words.extend((limits.memory != Limits::default().memory).then(|| match limits.memory % (1 << 20) {
-            0 => format!(" --memory {}M", limits.memory >> 20),
-            _ => format!(" --memory {}", limits.memory),
-        }));
+    pub(super) fn unsaved_options(&self, Limits { timeout, memory, .. }: Limits) -> String {
+        const MIB: u64 = 1 << 20;
+        let mut words = if self.allow_host_commands { " --allow-host-commands" } else { "" }.to_owned();
+        if let Some(limit) = timeout {
+            words += &format!(" --cpu-limit {}s", limit.as_secs_f64());
+        }
+        if memory != Limits::default().memory {
+            let size = if memory % MIB == 0 { format!("{}M", memory / MIB) } else { memory.to_string() };
+            words += &format!(" --memory {size}");
+        }
         words
     }
 
-    fn open(&self, stories: &Catalog) -> Result<SelectedRun, CommandError> {
-        let (what, given) = (&self.name.what, Path::new(&self.name.what));
-        let unpacked = is_bundle(given).then(tempfile::tempdir).transpose()?;
+    /// Loads the finding or bundle that the arguments name, chooses its inputs, and tells the user how they differ.
+    /// Without `--inputs`, it uses the recorded ones, unless the user seems to be trying a fix.
+    fn open_finding(&self, stories: &Catalog) -> CommandResult<SelectedRun> {
+        let given = Path::new(&self.name.what);
+        let unpacked = if is_bundle(given) { Some(tempfile::tempdir()?) } else { None };
         let path = match &unpacked {
             Some(folder) => stories.unpack(given, folder.path()).map_err(CommandError::Usage)?,
             None => given.to_owned(),
         };
         let mut finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
-        let damaged = |error| {
-            CommandError::usage(printable(&format!(
-                "{what}: {error}; `--inputs current` uses the files of the host"
-            )))
-        };
         // A bundle uses its recorded inputs by default.
-        let wanted = self.inputs.or(unpacked.as_ref().map(|_| InputArgs::Recorded));
-        let manifest = match manifest_of(&path) {
-            Err(_) if wanted == Some(InputArgs::Current) => None,
-            manifest => manifest.map_err(damaged)?,
-        };
-        let usable = manifest.as_ref().filter(|_| wanted != Some(InputArgs::Current));
-        usable.map_or(Ok(()), Manifest::check_architecture).map_err(damaged)?;
-        let mut source = InputSource {
-            changes: manifest.as_ref().map(InputChanges::since).unwrap_or_default(),
-            ..InputSource::default()
-        };
-        // `here` names the story on the host. A story file is also looked up in the folders above the finding.
-        let (here, Attachments { programs, inputs, .. }) =
-            (story_near(given, &finding.story), Attachments::read(&path));
+        let wanted = if unpacked.is_some() { self.inputs.or(Some(InputArgs::Recorded)) } else { self.inputs };
+        let manifest = self.read_manifest(&path, wanted)?;
+        let changes = manifest.as_ref().map(InputChanges::since).unwrap_or_default();
+        let mut source = InputSource { changes, ..InputSource::default() };
+        // A story file is also looked up in the folders above the finding.
+        let host_story = story_near(given, &finding.story);
+        let Attachments { programs: saved_hashes, inputs: manifest_hash, .. } = Attachments::read(&path);
         if !self.allow_host_commands {
             // A story that came with the finding must not run commands on the host.
-            inputs::set_trust(TrustedStories::of_finding(given, Path::new(&here)));
+            inputs::set_trust(TrustedStories::of_finding(given, Path::new(&host_story)));
         }
-        let changed = |except: &[String]| changes(programs.as_ref()?, stories.hashes(&here)?, except);
+        let changed_programs =
+            |except: &[String]| changed_hashes(saved_hashes.as_ref()?, stories.hashes(&host_story)?, except);
         // A change of the user's own files or programs, unlike one of installed packages, suggests a fix.
-        let tries_fix =
-            || source.changes.own().next().is_some() || changed(&stories.installed(&here)).is_some();
-        let different = source.changes.describe();
-        match manifest {
-            Some(manifest) if wanted.map_or_else(|| !tries_fix(), |it| it == InputArgs::Recorded) => {
-                manifest.verify().map_err(damaged)?;
-                if let Some(names) = listed(&source.changes.variables) {
-                    print_note(format!(
-                        "using the recorded values of {names}; `--inputs current` uses those of your shell"
-                    ));
-                }
-                if let Some(paths) = different.or_else(|| wanted.is_none().then(|| changed(&[]))?) {
-                    print_note(format!(
-                        "using the recorded inputs; `--inputs current` uses the host's, which differ: {paths}"
-                    ));
-                }
-                inputs::replay_with(manifest.clone(), unpacked)?;
-                source.manifest = Some(manifest);
+        let tries_fix = || {
+            source.changes.edited_by_user().next().is_some()
+                || changed_programs(&stories.installed_programs(&host_story)).is_some()
+        };
+        let has_manifest = manifest.is_some();
+        let changed_variables = listed(&source.changes.variables);
+        let mut changed_paths = source.changes.describe();
+
+        if let Some(manifest) = manifest
+            && (wanted == Some(InputArgs::Recorded) || (wanted.is_none() && !tries_fix()))
+        {
+            manifest.verify().map_err(|error| self.unusable_recording(error))?;
+            if let Some(names) = changed_variables {
+                print_note(format!(
+                    "using the recorded values of {names}; `--inputs current` uses those of your shell"
+                ));
             }
-            manifest => {
-                let changed = changed(&[]).or_else(|| listed(source.changes.own()));
-                let variables = listed(&source.changes.variables);
-                source.differs = changed.is_some() || different.is_some() || variables.is_some();
-                variables.inspect(|names| {
-                    print_note(format!("environment variables with other values now: {names}"))
-                });
-                changed.inspect(|names| print_note(format!("changed since {what} was written: {names}")));
-                if manifest.is_some() {
-                    let paths = different.map(|paths| format!(", which differ: {paths}")).unwrap_or_default();
-                    let advice =
-                        if wanted.is_none() { "; `--inputs recorded` uses the finding's" } else { "" };
-                    print_note(format!("using the current inputs{advice}{paths}"));
-                } else if inputs.is_some() && wanted.is_none() {
-                    print_note(format!(
-                        "using the current inputs: the folder {FOLDER} next to {what} lacks the recorded ones"
-                    ));
-                }
-                finding.story = here;
+            if changed_paths.is_none() && wanted.is_none() {
+                changed_paths = changed_programs(&[]);
             }
+            if let Some(paths) = changed_paths {
+                print_note(format!(
+                    "using the recorded inputs; `--inputs current` uses the host's, which differ: {paths}"
+                ));
+            }
+            inputs::replay_with(manifest.clone(), unpacked)?;
+            source.recording = Some(manifest);
+        } else {
+            let what = &self.name.what;
+            let edited = changed_programs(&[]).or_else(|| listed(source.changes.edited_by_user()));
+            source.has_other_inputs =
+                edited.is_some() || changed_paths.is_some() || changed_variables.is_some();
+            if let Some(names) = changed_variables {
+                print_note(format!("environment variables with other values now: {names}"));
+            }
+            if let Some(names) = edited {
+                print_note(format!("changed since {what} was written: {names}"));
+            }
+            if has_manifest {
+                let paths = changed_paths.map(|paths| format!(", which differ: {paths}")).unwrap_or_default();
+                let advice = if wanted.is_none() { "; `--inputs recorded` uses the finding's" } else { "" };
+                print_note(format!("using the current inputs{advice}{paths}"));
+            } else if manifest_hash.is_some() && wanted.is_none() {
+                print_note(format!(
+                    "using the current inputs: the folder {FOLDER} next to {what} lacks the recorded ones"
+                ));
+            }
+            finding.story = host_story;
         }
         Ok(SelectedRun { request: finding.request(), file: Some((given.to_owned(), finding)), source })
+    }
+
+    /// Reads a finding's manifest. It must be intact and for this CPU, unless the current inputs are wanted.
+    fn read_manifest(&self, finding: &Path, wanted: Option<InputArgs>) -> CommandResult<Option<Manifest>> {
+        if wanted == Some(InputArgs::Current) {
+            return Ok(manifest_of(finding).unwrap_or(None));
+        }
+        let manifest = manifest_of(finding).map_err(|error| self.unusable_recording(error))?;
+        if let Some(manifest) = &manifest {
+            manifest.check_architecture().map_err(|error| self.unusable_recording(error))?;
+        }
+        Ok(manifest)
+    }
+
+    fn unusable_recording(&self, error: io::Error) -> CommandError {
+        let text = format!("{}: {error}; `--inputs current` uses the files of the host", self.name.what);
+        CommandError::Usage(printable(&text))
     }
 }
 
 impl SelectedRun {
+    pub(super) fn finding(&self) -> Option<&SavedRun> {
+        self.file.as_ref().map(|(_, finding)| finding)
+    }
+
+    /// Returns the description of what the failure needs, which only a shrunk finding has.
+    pub(super) fn shrink_summary(&self) -> Option<&str> {
+        self.finding()?.summary.as_deref()
+    }
+
+    /// Returns the path for an output with this extension: next to the finding, or else in `findings/`.
+    pub(super) fn default_output(&self, extension: &str) -> PathBuf {
+        match &self.file {
+            Some((path, _)) => path.with_extension(extension),
+            None => Path::new("findings").join(format!("{}.{extension}", self.request.name())),
+        }
+    }
+
     /// Returns the file name under which this run would be saved as a finding.
     pub fn file_name(&self) -> String {
         self.request.name() + ".json"
@@ -288,13 +316,13 @@ impl SelectedRun {
     /// Returns the kind of the run's story. Whether a Rust story starts executables is only known after running it, so
     /// that part is taken from the finding, if there is one.
     pub fn profile(&self, stories: &Catalog) -> StoryKind {
-        let stored = self.file.as_ref().map(|(_, finding)| finding.profile());
+        let stored = self.finding().map(SavedRun::profile);
         stories.profile(&self.request.story).of_run(stored == Some(StoryKind::Executables))
     }
 
     /// Repeats the run, and returns it as a finding of this build. Fails unless it ends as its file says.
-    pub fn confirmed(&self, limits: Limits) -> Result<SavedRun, CommandError> {
-        let outcome = limits.pool(1).run_all(vec![self.request.clone()])?.remove(0);
+    pub fn confirmed(&self, limits: Limits) -> CommandResult<SavedRun> {
+        let outcome = repeat(self.request.clone(), limits)?;
         let new = SavedRun::new(outcome.clone(), self.request.overrides.clone());
         match &self.file {
             None => Ok(new),
@@ -315,13 +343,14 @@ impl SelectedRun {
         limits: Limits,
         time: Duration,
         visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
-    ) -> Result<RunResult, CommandError> {
+    ) -> CommandResult<RunResult> {
         let request = RunRequest { memory: Some(limits.memory), ..self.request };
         let story = stories.story_of(&request).map_err(CommandError::Usage)?;
         if story.threads() == ThreadPolicy::AfterTrial {
             return Err(CommandError::usage("this story runs on threads of the test; `debug` looks into it"));
         }
         let timeout = limits.timeout.or(story.timeout).or(Some(limits.timeout()));
-        Ok(visit(&story, RunRequest { timeout, ..request }, time, visitor))
+        let request = &mut RunRequest { timeout, ..request };
+        Ok(run_with_retries(&story, request, move |sim| sim.visit_at(time, visitor)))
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::Command;
 
+/// Two lists of names, separated by spaces.
 struct Synonyms {
     /// Our names. The first one that exists is suggested.
     ours: &'static str,
@@ -69,16 +70,17 @@ pub(super) fn command(root: &Command, theirs: &str) -> Option<&'static str> {
 /// Replaces an unknown option among `words` by the one that `command` has for its purpose.
 pub(super) fn replace_option(command: &Command, unknown: &str, words: &[String]) -> Option<Vec<String>> {
     let mut words = words.to_vec();
-    let option = |name: &str| command.get_arguments().find(|it| it.get_long() == Some(name));
+    let find_option = |name: &str| command.get_arguments().find(|it| it.get_long() == Some(name));
     let at = words.iter().position(|word| word.split('=').next() == Some(unknown))?;
     if let Some(value) = words[at].split_once('=').map(|(_, value)| value.to_owned()) {
         words.insert(at + 1, value);
     }
     let theirs = unknown.trim_start_matches('-').replace('_', "-");
     if !OUTPUT_OPTIONS.split(' ').any(|it| it == theirs) {
-        words[at] = format!("--{}", ours(OPTIONS, &theirs).find(|name| option(name).is_some())?);
+        words[at] = format!("--{}", ours(OPTIONS, &theirs).find(|name| find_option(name).is_some())?);
         return Some(words);
     }
+    // An option such as `--format json` or `--output a.xml` becomes our option for that kind of output.
     let value = words.get(at + 1)?.clone();
     let extension = Path::new(&value).extension().and_then(|it| it.to_str());
     let name = match extension.unwrap_or(&value) {
@@ -90,12 +92,13 @@ pub(super) fn replace_option(command: &Command, unknown: &str, words: &[String])
         _ if theirs.ends_with("format") => return None,
         _ => "html",
     };
-    let option = option(name)?;
+    let option = find_option(name)?;
     words[at] = format!("--{name}");
     // `--json` needs no file.
     if !option.get_action().takes_values() || extension.is_none() && name == "json" {
         words.remove(at + 1);
     } else if extension.is_none() && value == name {
+        // The value was the name of a format, so suggest a placeholder such as FILE.
         words[at + 1] = option.get_value_names()?.first()?.to_string();
     }
     Some(words)

@@ -1,5 +1,4 @@
-//! Finds and prints the first difference between two runs of one seed: the event on both sides, and the random
-//! decisions behind it.
+//! Describes the first event in which two runs of one seed differ, and the random decisions behind it.
 
 use std::path::{Path, PathBuf};
 
@@ -10,10 +9,8 @@ use stormglass_sim::chance::Decision;
 use crate::report;
 use crate::support::printable;
 
-/// The maximum number of random decisions that are printed for the differing event of each run.
-const SHOWN: usize = 3;
+const MAX_SHOWN_DECISIONS: usize = 3;
 
-/// The trace and the decisions of one run.
 pub(super) struct TracedRun {
     pub(super) trace: String,
     pub(super) decisions: Vec<Decision>,
@@ -24,36 +21,35 @@ pub(super) struct TracedRun {
 pub(super) struct DiffSide {
     /// The event, unless the run had ended.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) event: Option<Value>,
+    event: Option<Value>,
     /// The event as a sentence.
-    pub(super) words: String,
+    words: String,
     /// The node, the task and the line of code that started the task.
-    pub(super) place: String,
+    place: String,
     /// The random decisions that were made in the simulator step that caused the event.
-    pub(super) drawn: Vec<Decision>,
+    drawn: Vec<Decision>,
 }
 
 /// The first event that differs.
 #[derive(Debug, Serialize, PartialEq)]
 pub(super) struct TraceDiff {
     /// Line number in both traces, from 1.
-    pub(super) line: usize,
-    pub(super) first: DiffSide,
-    pub(super) second: DiffSide,
+    line: usize,
+    first: DiffSide,
+    second: DiffSide,
     /// The first decision that differs, if any does.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) decision: Option<DecisionDiff>,
+    decision: Option<DecisionDiff>,
 }
 
-/// The first decision that differs.
 #[derive(Debug, Serialize, PartialEq)]
 pub(super) struct DecisionDiff {
     /// Number of equal decisions before it.
-    pub(super) same: usize,
+    same: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) first: Option<Decision>,
+    first: Option<Decision>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) second: Option<Decision>,
+    second: Option<Decision>,
 }
 
 /// The output of `determinism --json` for a seed whose runs differ.
@@ -64,14 +60,12 @@ pub(super) struct DifferenceReport<'a> {
     /// The other build, if it made the second run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) beside: Option<&'a Path>,
-    /// Absent if the two traces are equal: then the runs differ only when other seeds run in the same
-    /// process.
+    /// Absent if the two traces are equal: then the runs differ only when other seeds run in the same process.
     #[serde(flatten)]
     pub(super) diff: Option<&'a TraceDiff>,
     pub(super) traces: &'a [PathBuf],
 }
 
-/// Returns the first difference between two runs, if there is any.
 pub(super) fn trace_diff(a: &TracedRun, b: &TracedRun) -> Option<TraceDiff> {
     let (mut ones, mut twos) = (a.trace.lines(), b.trace.lines());
     let mut line = 1;
@@ -85,7 +79,7 @@ pub(super) fn trace_diff(a: &TracedRun, b: &TracedRun) -> Option<TraceDiff> {
                 decision: decision_diff(&a.decisions, &b.decisions),
             });
         }
-        // Return `None` if both traces have ended.
+        // Both traces have ended if this one has.
         one?;
         line += 1;
     }
@@ -114,7 +108,6 @@ impl TraceDiff {
         self.first.event.iter().chain(&self.second.event).find_map(name).map(|text| printable(&text))
     }
 
-    /// Returns the difference as text.
     pub(super) fn describe(&self) -> String {
         let mut text = format!("  line {}: {}\n", self.line, self.first.place);
         for (which, side) in [("the first run", &self.first), ("the second run", &self.second)] {
@@ -123,8 +116,9 @@ impl TraceDiff {
                 text.push_str(&format!("    {}\n", side.place));
             }
             if !side.drawn.is_empty() {
-                let drawn: Vec<String> = side.drawn.iter().take(SHOWN).map(draw).collect();
-                let more = side.drawn.len().saturating_sub(SHOWN);
+                let drawn: Vec<String> =
+                    side.drawn.iter().take(MAX_SHOWN_DECISIONS).map(describe_decision).collect();
+                let more = side.drawn.len().saturating_sub(MAX_SHOWN_DECISIONS);
                 let more = if more > 0 { format!(", and {more} more") } else { String::new() };
                 text.push_str(&format!("    at this point it drew {}{more}\n", drawn.join(", ")));
             }
@@ -135,13 +129,11 @@ impl TraceDiff {
         text.push_str(&match &self.decision {
             None => "  all random decisions are the same: the difference comes from elsewhere\n".to_owned(),
             Some(DecisionDiff { same, first, second }) => {
-                let taken =
-                    |decision: &Option<Decision>| decision.as_ref().map_or("nothing".to_owned(), draw);
-                format!(
-                    "  {same} decisions are the same; then {},\n      and {}\n",
-                    taken(first),
-                    taken(second)
-                )
+                let taken = |decision: &Option<Decision>| {
+                    decision.as_ref().map_or("nothing".to_owned(), describe_decision)
+                };
+                let (first, second) = (taken(first), taken(second));
+                format!("  {same} decisions are the same; then {first},\n      and {second}\n")
             }
         });
         text
@@ -149,13 +141,12 @@ impl TraceDiff {
 }
 
 /// Returns a decision as text: "17 from `a/rand` (decision 3, u64)".
-fn draw(decision: &Decision) -> String {
+fn describe_decision(decision: &Decision) -> String {
     let Decision { stream, index, kind, value, .. } = decision;
     format!("{value} from `{stream}` (decision {index}, {kind})")
 }
 
-/// Returns the node, task and spawn site of an event, by the number of its line from 1. An event without a
-/// task has the task of its cause.
+/// Returns the node, task and spawn site of the event in a line, counted from 1. Without a task, it has its cause's.
 fn place(trace: &str, number: usize) -> String {
     let lines: Vec<Value> =
         trace.lines().take(number).map(|line| serde_json::from_str(line).unwrap_or_default()).collect();

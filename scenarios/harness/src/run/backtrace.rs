@@ -6,8 +6,7 @@ use super::RunRequest;
 use crate::outcome::{RunResult, ViolationKind};
 use crate::story::Story;
 
-/// The maximum number of lines of a backtrace that are shown.
-const MAX_LINES: usize = 120;
+const MAX_SHOWN_LINES: usize = 120;
 
 /// Returns whether a run captures backtraces. Capturing one takes longer than most runs, so a test does it
 /// only when it repeats a failure with a trace.
@@ -21,21 +20,17 @@ fn is_requested() -> bool {
 
 /// Appends the backtrace to the witness of a run that has failed with a panic.
 pub(super) fn append(outcome: &mut RunResult, findings: &[Finding]) {
-    let Some(violation) =
-        outcome.failures.iter_mut().map(|it| &mut it.violation).find(|it| it.kind() == ViolationKind::Panic)
-    else {
-        return;
-    };
+    let mut violations = outcome.failures.iter_mut().map(|failure| &mut failure.violation);
+    let Some(violation) = violations.find(|it| it.kind() == ViolationKind::Panic) else { return };
     let panic = findings.iter().find(|finding| finding.kind == FindingKind::Panic);
     let backtrace = panic.and_then(|panic| panic.backtrace.as_deref()).unwrap_or_default();
     if backtrace.is_empty() || !is_requested() {
         return;
     }
-    // Keep only the frames between std's two markers, which drops panic handling and thread
-    // startup.
+    // Keep only the frames between std's two markers, which drops panic handling and thread startup.
     let frames = backtrace.split_once("__rust_end_short_backtrace").map_or(backtrace, |(_, rest)| rest);
     let lines = frames.lines().skip(1).skip_while(|line| line.trim_start().starts_with("at "));
     let lines = lines.take_while(|line| !line.contains("__rust_begin_short_backtrace"));
     violation.witness.push_str("\n| thread backtrace:");
-    violation.witness.extend(lines.take(MAX_LINES).flat_map(|line| ["\n| ", line]));
+    violation.witness.extend(lines.take(MAX_SHOWN_LINES).flat_map(|line| ["\n| ", line]));
 }

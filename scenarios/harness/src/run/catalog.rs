@@ -1,5 +1,4 @@
-//! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command
-//! line.
+//! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -66,7 +65,7 @@ impl Catalog {
     pub(crate) fn file(&self, path: &str) -> Result<&'static Story, String> {
         let missing =
             || format!("{path}: this program does not read story files: use the command `stormglass`");
-        let story = self.reader_of(path).ok_or_else(missing)?.file(path)?;
+        let story = self.begin_reading(path).ok_or_else(missing)?.file(path)?;
         // Fail if an output of this command would overwrite a file that defines the story.
         inputs::claim_definition().map(|()| story)
     }
@@ -78,31 +77,35 @@ impl Catalog {
     }
 
     pub(crate) fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
-        self.front_end
-            .ok_or("this program does not read bundles: use the command `stormglass`")?
-            .unpack(bundle, folder)
+        let missing = "this program does not read bundles: use the command `stormglass`";
+        self.front_end.ok_or(missing)?.unpack(bundle, folder)
     }
 
-    /// Returns the front end if `name` is a story file, and records the following reads as inputs of that story.
-    fn reader_of(&self, name: &str) -> Option<&'static dyn StoryLoader> {
-        self.front_end.filter(|_| names_story_file(name)).inspect(|_| inputs::read_for(name))
+    /// Returns the front end if `name` is a story file. Further reads from the host then count as that story's inputs.
+    fn begin_reading(&self, name: &str) -> Option<&'static dyn StoryLoader> {
+        let front_end = self.front_end?;
+        if !names_story_file(name) {
+            return None;
+        }
+        inputs::read_for(name);
+        Some(front_end)
     }
 
     pub(crate) fn line_reader(&self) -> Option<LineReader> {
         self.front_end.map(StoryLoader::line_reader)
     }
 
-    pub(crate) fn advice(&self, name: &str) -> Option<String> {
-        self.reader_of(name)?.advice(name)
+    pub(crate) fn replay_warning(&self, name: &str) -> Option<String> {
+        self.begin_reading(name)?.advice(name)
     }
 
-    pub(crate) fn installed(&self, name: &str) -> Vec<String> {
-        self.reader_of(name).map(|front_end| front_end.installed(name)).unwrap_or_default()
+    pub(crate) fn installed_programs(&self, name: &str) -> Vec<String> {
+        self.begin_reading(name).map(|front_end| front_end.installed(name)).unwrap_or_default()
     }
 
     /// Returns the hashes of what a story runs; `None` unless it is a file.
     pub(crate) fn hashes(&self, name: &str) -> Option<&'static Hashes> {
-        self.reader_of(name)?.hashes(name)
+        self.begin_reading(name)?.hashes(name)
     }
 
     /// Returns one hash of what all these stories run; `None` unless one of them is a file.
@@ -116,7 +119,7 @@ impl Catalog {
     pub(crate) fn story_of(&self, request: &RunRequest) -> Result<Story, String> {
         // Reads from the host are recorded only for story files and for the command of `stormglass exec`.
         let has_inputs = names_story_file(&request.story) || request.command.is_some();
-        stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::key(&request.story)));
+        stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::journal_key(&request.story)));
         self.front_end.and_then(|front_end| front_end.story_of(request)).unwrap_or_else(|| {
             let story = self.stories.iter().find(|story| story.name() == request.story);
             story.cloned().ok_or_else(|| format!("no story is called `{}` in this process", request.story))

@@ -1,5 +1,4 @@
-//! Tracks the CPU time that each role and program uses. The figures are not reproducible, so outcomes do not include
-//! them.
+//! Tracks the CPU time that each role and program uses. It is not reproducible, so outcomes do not include it.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +7,7 @@ use stormglass_sim::process::Usage;
 
 use crate::support::printable;
 
-/// The maximum number of programs that the summary names.
-const MAX_NAMED: usize = 5;
+const MAX_LISTED_PROGRAMS: usize = 5;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct CpuCosts {
@@ -24,7 +22,9 @@ pub(crate) struct CpuCosts {
 impl CpuCosts {
     pub(super) fn of(usage: &[Usage]) -> Self {
         let mut costs = Self::default();
-        usage.iter().for_each(|it| costs.charge(&label(it), it.processor_time.as_secs_f64()));
+        for program in usage {
+            costs.charge(&label(program), program.processor_time.as_secs_f64());
+        }
         costs
     }
 
@@ -32,13 +32,17 @@ impl CpuCosts {
     pub(super) fn subtract(&mut self, usage: &[Usage]) {
         self.branches += u64::from(!usage.is_empty());
         self.saved += usage.iter().map(|it| it.processor_time.as_secs_f64()).sum::<f64>();
-        usage.iter().for_each(|it| self.charge(&label(it), -it.processor_time.as_secs_f64()));
+        for program in usage {
+            self.charge(&label(program), -program.processor_time.as_secs_f64());
+        }
     }
 
     pub(crate) fn add(&mut self, other: &Self) {
         self.branches += other.branches;
         self.saved += other.saved;
-        other.programs.iter().for_each(|(program, seconds)| self.charge(program, *seconds));
+        for (program, seconds) in &other.programs {
+            self.charge(program, *seconds);
+        }
     }
 
     fn charge(&mut self, program: &str, seconds: f64) {
@@ -54,8 +58,8 @@ impl CpuCosts {
         let total: f64 = self.programs.values().sum();
         let mut shares =
             Vec::from_iter(self.programs.iter().map(|(program, seconds)| (program, 100.0 * seconds / total)));
-        shares.sort_by(|one, other| other.1.total_cmp(&one.1));
-        let named = shares.iter().take(MAX_NAMED).filter(|(_, share)| *share >= 1.0);
+        shares.sort_by(|(_, one), (_, other)| other.total_cmp(one));
+        let named = shares.iter().take(MAX_LISTED_PROGRAMS).filter(|(_, share)| *share >= 1.0);
         let named =
             Vec::from_iter(named.map(|(program, share)| format!("{share:.0}% {}", printable(program))));
         let saving = match self.branches {

@@ -1,4 +1,5 @@
-//! Makes a run in a fork of this program, which worlds with linked processes and mutants need.
+//! Makes a run in a fork of this program, so that the threads and static variables of linked processes or mutants do
+//! not leak into the next run. The fork returns its result as JSON. `mode.rs` describes the modes.
 
 use std::fs::File;
 use std::time::Duration;
@@ -28,8 +29,8 @@ impl ForkMode {
                 // Build the runtime even if it is not used, so that both runs of `examine` start alike: building it
                 // changes static variables, which linked processes inherit.
                 let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
-                let runtime = built.ok().map(|runtime| Box::leak(Box::new(runtime)).handle().clone());
-                ExecutionMode::Probe { events, runtime: runtime.filter(|_| has_runtime) }
+                let handle = built.ok().map(|runtime| Box::leak(Box::new(runtime)).handle().clone());
+                ExecutionMode::Probe { events, runtime: if has_runtime { handle } else { None } }
             }
         };
         serde_json::to_vec(&run(mode)).expect("an outcome can be written as JSON")
@@ -41,7 +42,7 @@ impl ForkMode {
     }
 }
 
-/// The runs of one seed, each in a fork.
+/// The attempts at one seed, each in a fork. The caller supplies the way to fork.
 #[derive(Clone, Copy)]
 pub(crate) struct ForkedRuns<'a> {
     /// Has a fork [perform](ForkMode::perform) a run.
@@ -75,42 +76,42 @@ impl ForkedRuns<'_> {
         if !may_need_runtime {
             return outcome;
         }
-        let with = self.probe(&outcome, true);
-        if with == PanicSite::of(&outcome) {
+        // Continue until well after the panic.
+        let events = 2 * outcome.events + 1000;
+        let panic_of = |probe| PanicSite::of(&self.once(probe).outcome);
+        let with_runtime = panic_of(ForkMode::Probe { events, has_runtime: true });
+        if with_runtime == PanicSite::of(&outcome) {
             return outcome;
         }
-        match self.probe(&outcome, false) {
-            without if without.is_some() && without != with => mode::ask_for_threads(outcome),
-            _ => outcome,
-        }
+        let without_runtime = panic_of(ForkMode::Probe { events, has_runtime: false });
+        let needs_runtime = without_runtime.is_some() && without_runtime != with_runtime;
+        if needs_runtime { mode::ask_for_threads(outcome) } else { outcome }
     }
 
-    /// Repeats a run silently, until well after its panic.
-    fn probe(self, first: &RunResult, has_runtime: bool) -> Option<PanicSite> {
-        PanicSite::of(&self.once(ForkMode::Probe { events: 2 * first.events + 1000, has_runtime }).outcome)
-    }
-
+    /// Makes one attempt. A fork that hangs or dies gives a failed outcome.
     pub(crate) fn once(self, fork: ForkMode) -> RunAttempt {
-        let failed = |verdict, oracle, error: &dyn std::fmt::Display| {
-            (self.lost)(verdict, Violation::new(oracle, "the world runs to its end", error.to_string()))
-        };
-        RunAttempt::from(match (self.launch)(fork) {
-            Ok(json) => match from_bytes(&json) {
-                Ok(attempt) => return attempt,
-                Err(error) => failed(Verdict::Broken, "process", &error),
-            },
+        let outcome = match (self.launch)(fork).map(|json| from_bytes(&json)) {
+            Ok(Ok(attempt)) => return attempt,
+            Ok(Err(bad_json)) => (self.lost)(Verdict::Broken, unfinished("process", bad_json)),
             // A zero duration means that a native node has blocked the world's thread.
-            Err(ForkError::Hangs(step, Duration::ZERO)) => {
-                (self.lost)(Verdict::Liveness, Violation::new("hang", "every step returns", step))
-            }
-            Err(error @ ForkError::Hangs(..)) => failed(Verdict::Liveness, "process", &error),
+            Err(ForkError::Hangs(step, Duration::ZERO)) => (self.lost)(Verdict::Liveness, hang(step)),
+            Err(error @ ForkError::Hangs(..)) => (self.lost)(Verdict::Liveness, unfinished("process", error)),
             // A native node has called `exit`, or the fork has given up running all tasks on one thread.
             Err(ForkError::Ended(how)) if how == guard::EXIT => {
-                mode::ask_for_threads(failed(Verdict::Broken, "refused", &how))
+                mode::ask_for_threads((self.lost)(Verdict::Broken, unfinished("refused", how)))
             }
-            Err(error) => failed(Verdict::Broken, "process", &error),
-        })
+            Err(error) => (self.lost)(Verdict::Broken, unfinished("process", error)),
+        };
+        outcome.into()
     }
+}
+
+fn unfinished(check: &'static str, why: impl ToString) -> Violation {
+    Violation::new(check, "the world runs to its end", why.to_string())
+}
+
+fn hang(why: impl ToString) -> Violation {
+    Violation::new("hang", "every step returns", why.to_string())
 }
 
 /// Where and when a run has panicked.
@@ -142,42 +143,33 @@ pub(crate) fn redirect_output(file: &File) {
     }
 }
 
-/// The default limit on CPU time for a run, in seconds.
-const CPU_LIMIT: u64 = 60;
-
-/// The signal that ends a fork at that limit.
+const DEFAULT_CPU_SECONDS: u64 = 60;
 const SIGXCPU: i32 = 24;
 
-/// Calls `run` in a forked process, so that no statics or threads leak into the next run. The fork
-/// is killed after `seconds` of CPU time. If it crashes or hangs, `lost` builds the outcome.
+/// Calls `run` in a fork that is killed after `seconds` of CPU time. If it crashes or hangs, `lost` builds the outcome.
 pub(crate) fn run_alone(
     seconds: Option<u64>,
     run: impl FnOnce() -> RunResult,
     lost: impl Fn(Verdict, Violation) -> RunResult,
 ) -> RunResult {
-    let seconds = seconds.unwrap_or(CPU_LIMIT);
+    let seconds = seconds.unwrap_or(DEFAULT_CPU_SECONDS);
     let limited = || {
         // If the limit cannot be set, the campaign's limit on real time ends the run.
         _ = os::limit_cpu_time(seconds);
         serde_json::to_vec(&run()).expect("an outcome can be written as JSON")
     };
     match guard::in_fork(STEP, limited) {
-        Ok(json) => from_bytes(&json).unwrap_or_else(|error| {
-            lost(Verdict::Broken, Violation::new("process", "the world runs to its end", error.to_string()))
-        }),
+        Ok(json) => {
+            from_bytes(&json).unwrap_or_else(|error| lost(Verdict::Broken, unfinished("process", error)))
+        }
         Err(error) if error.signal() == Some(SIGXCPU) => {
-            let witness = format!("the run had not ended after {seconds} s of CPU time");
-            lost(Verdict::Liveness, Violation::new("hang", "every step returns", witness))
+            lost(Verdict::Liveness, hang(format!("the run had not ended after {seconds} s of CPU time")))
         }
-        Err(ForkError::Ended(how)) => lost(
-            Verdict::Safety,
-            Violation::new("abort", "the process survives", format!("it ended with {how}")),
-        ),
-        Err(error @ ForkError::Hangs(..)) => {
-            lost(Verdict::Liveness, Violation::new("hang", "every step returns", error.to_string()))
+        Err(ForkError::Ended(how)) => {
+            let abort = Violation::new("abort", "the process survives", format!("it ended with {how}"));
+            lost(Verdict::Safety, abort)
         }
-        Err(error) => {
-            lost(Verdict::Broken, Violation::new("process", "the world runs to its end", error.to_string()))
-        }
+        Err(error @ ForkError::Hangs(..)) => lost(Verdict::Liveness, hang(error)),
+        Err(error) => lost(Verdict::Broken, unfinished("process", error)),
     }
 }

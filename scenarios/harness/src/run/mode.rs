@@ -1,5 +1,7 @@
-//! Selects whether a run's tasks share one thread or get a thread each, and detects when a run must be retried in a
-//! forked process.
+//! Selects whether a run's tasks share one thread or get one each, and detects when a run must be retried in a fork.
+//!
+//! Threads let a task block or call tokio, but are slower. The *guard* is the simulator's layer that intercepts libc, and
+//! notices when code needs them.
 //!
 //! `#[stormglass::story]` begins each run with a *trial*: a run in a fork in which all tasks share one thread. If a
 //! task needs its own thread, the run is repeated with a thread per task. A story that needs threads in its first step
@@ -54,48 +56,47 @@ impl ExecutionMode {
         }
     }
 
+    /// Runs `test` as the main task of the world.
     pub(crate) fn run<F>(&self, sim: &mut Sim, test: impl FnOnce(World) -> F) -> stormglass_sim::Outcome<()>
     where
         F: Future<Output = ()> + 'static,
     {
-        let _entered = match self {
-            ExecutionMode::Threads => return sim.run(|world| process::on_threads(test(world))),
-            ExecutionMode::Trial | ExecutionMode::FirstStep => {
-                let has_one_step = matches!(self, ExecutionMode::FirstStep);
-                return guard::as_trial(|check| {
-                    sim.run(|world| {
-                        // After each step, `check` ends the fork if a task has needed a thread of its own.
-                        world.watch("tasks can share a thread", move || {
-                            check();
-                            if has_one_step {
-                                guard::end_trial();
-                            }
-                            Ok(())
-                        });
-                        test(world)
-                    })
-                });
+        match self {
+            Self::Tasks | Self::Probe { runtime: None, .. } => sim.run(test),
+            Self::Probe { runtime: Some(runtime), .. } => {
+                let _entered = runtime.enter();
+                sim.run(test)
             }
-            ExecutionMode::Probe { runtime, .. } => runtime.as_ref().map(Handle::enter),
-            ExecutionMode::Tasks => None,
-        };
-        sim.run(test)
+            Self::Threads => sim.run(|world| process::on_threads(test(world))),
+            Self::Trial | Self::FirstStep => guard::as_trial(|end_if_thread_is_needed| {
+                let has_one_step = matches!(self, Self::FirstStep);
+                sim.run(|world| {
+                    // A watcher is called after each step.
+                    world.watch("tasks can share a thread", move || {
+                        end_if_thread_is_needed();
+                        if has_one_step {
+                            guard::end_trial();
+                        }
+                        Ok(())
+                    });
+                    test(world)
+                })
+            }),
+        }
     }
 }
 
 /// Returns the mode of the fork for a run's first attempt, or `None` if the worker makes that attempt itself.
 pub(crate) fn first_fork(story: &Story, request: &RunRequest) -> Option<ForkMode> {
     match story.threads() {
+        ThreadPolicy::AfterTrial if request.rules.switches().tries_without_threads => Some(ForkMode::Trial),
         // A finding of an earlier format replays without a trial.
-        ThreadPolicy::AfterTrial if !request.rules.switches().tries_without_threads => {
-            Some(ForkMode::Threads)
-        }
-        ThreadPolicy::AfterTrial => Some(ForkMode::Trial),
+        ThreadPolicy::AfterTrial => Some(ForkMode::Threads),
         ThreadPolicy::AsNeeded | ThreadPolicy::Never => None,
     }
 }
 
-/// The result of one run.
+/// The result of one attempt at a run, which may have to be repeated in another mode.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct RunAttempt {
     pub(crate) outcome: RunResult,
@@ -144,13 +145,13 @@ pub(crate) fn request_for_fork() -> Violation {
 
 /// Replaces a run's failures by `NeedsThreads`, which signals that it must be retried with a thread per task.
 pub(crate) fn ask_for_threads(outcome: RunResult) -> RunResult {
-    let refuse = |violation| Violation {
-        oracle: ViolationKind::NeedsThreads.name().into(),
-        claim: "all tasks can share the thread of the world".into(),
-        ..violation
-    };
-    let refusal = outcome.violation().cloned().map(|it| Failure::new(Verdict::Broken, refuse(it)));
-    RunResult { verdict: Verdict::Broken, failures: Vec::from_iter(refusal), ..outcome }
+    let mut failures = Vec::new();
+    if let Some(violation) = outcome.violation().cloned() {
+        let oracle = ViolationKind::NeedsThreads.name().into();
+        let claim = "all tasks can share the thread of the world".into();
+        failures.push(Failure::new(Verdict::Broken, Violation { oracle, claim, ..violation }));
+    }
+    RunResult { verdict: Verdict::Broken, failures, ..outcome }
 }
 
 /// Returns whether a run ended because it needs a fork, with or without threads.

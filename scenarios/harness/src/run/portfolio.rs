@@ -1,4 +1,4 @@
-//! Chooses the schedule of each seed from a fixed mix, unless `--schedule` names one.
+//! Chooses the schedule of each seed from a fixed mix, the *portfolio*, unless `--schedule` names one.
 
 use stormglass_sim::Schedule;
 
@@ -8,7 +8,6 @@ use crate::story::Story;
 /// The schedules of the portfolio, with a quarter of the seeds each.
 const PORTFOLIO: [Schedule; 4] = [Schedule::Pos, Schedule::PctCp(3), Schedule::Random, Schedule::Random];
 
-/// Returns the portfolio's schedule for a seed.
 pub(super) fn schedule_of(seed: u64) -> Schedule {
     // People try out a new story with these seeds, and delayed events would confuse its logs.
     if seed <= 1 {

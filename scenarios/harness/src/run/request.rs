@@ -1,5 +1,4 @@
-//! [`RunRequest`], which says what to run: the story, the seed, the overrides and the outputs. Campaigns and commands
-//! send it to a worker.
+//! [`RunRequest`], with which campaigns and commands tell a worker what to run and which outputs to write.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,7 +15,7 @@ use crate::outcome::{
 use crate::support::inputs::hash_text;
 use crate::support::{FaultName, RandomStream, of_steps};
 
-/// One run that a worker is to do.
+/// One run that a worker is to do. Fields with `serde(skip)` are not sent; the receiver sets them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct RunRequest {
@@ -29,8 +28,11 @@ pub struct RunRequest {
     pub bug: Option<String>,
     #[serde(default)]
     pub schedule: Schedule,
+    /// Changes to the seed's random decisions: `points` fix single ones, `calm_streams` give whole streams their
+    /// fault-free values, and a *redraw* keeps the first n decisions and draws all later ones again.
     #[serde(default)]
     pub overrides: Overrides,
+    /// The settings, the fault strategy, and any recorded faults that replace it.
     #[serde(default, skip_serializing_if = "RunOptions::is_default")]
     pub rules: RunOptions,
     /// Virtual time, in nanoseconds, at which the run is cut off. What happened until then is checked.
@@ -91,8 +93,7 @@ pub struct RunRequest {
     /// Whether the run is a rehearsal, or the first, second or only execution of its seed: see `run/passes.rs`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pass: RunPass,
-    /// How many servers and clients work in the rehearsal. If these counts are needed but not set, the worker rehearses
-    /// first.
+    /// How many servers and clients work in the rehearsal. If this is needed but not set, the worker rehearses first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role_counts: Option<RoleCounts>,
     /// The run's maximum CPU time, set by the worker.
@@ -104,8 +105,7 @@ pub struct RunRequest {
     /// The endless loops that earlier attempts at this run have found.
     #[serde(skip)]
     pub loops: Vec<process::EndlessLoop>,
-    /// Whether this run must capture stack traces, because it will not be rerun to collect them if
-    /// it fails.
+    /// Whether this run must capture stack traces, because it will not be repeated if it fails.
     #[serde(skip)]
     pub captures_stacks: bool,
     /// Whether the run is on the thread of a test, whose output the test runner may capture.
@@ -132,17 +132,15 @@ impl RunRequest {
         }
     }
 
-    /// Returns the request with another schedule.
     pub(crate) fn under(self, schedule: Schedule) -> Self {
         Self { schedule, ..self }
     }
 
     /// Makes the request follow `scripts`, the recorded decisions of the fault planners, if there are any.
     pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> Self {
-        // A redraw draws all decisions after the first n again. A scripted run makes fewer decisions, which would move
-        // that point.
+        // A scripted run makes fewer decisions, which would move the point of a redraw.
         if !scripts.is_empty() && self.overrides.redraws.is_empty() {
-            self.restore_steps();
+            self.drop_fault_overrides();
             self.rules.scripts = scripts.to_vec();
             self.rules.steps = None;
         }
@@ -156,7 +154,7 @@ impl RunRequest {
             self.rules.settings.kept.extend(values);
             return self;
         }
-        // Values in `kept` take precedence over overrides. Those in `recalled` do not, so their overrides are removed.
+        // Use `recalled`, which `shrink` can still change. Unlike `kept`, it yields to overrides, so remove those.
         self.rules.settings.kept.clear();
         for name in values.keys() {
             let stream = RandomStream::Setting(name).to_string();
@@ -167,15 +165,15 @@ impl RunRequest {
         self
     }
 
-    /// Returns the request with faults like these in place of those of its strategy.
+    /// Makes the request inject these recorded faults in place of those that its fault strategy would plan.
     pub(crate) fn with_steps(mut self, steps: Vec<AppliedFault>) -> Self {
-        self.restore_steps();
+        self.drop_fault_overrides();
         self.rules.steps = Some(steps);
         self
     }
 
     /// Drops the overrides that remove or lengthen faults, since recorded faults already reflect them.
-    fn restore_steps(&mut self) {
+    fn drop_fault_overrides(&mut self) {
         self.rules.stretch = None;
         for stream in FaultName::all().map(of_steps) {
             self.overrides.points.remove(&stream);
@@ -211,10 +209,8 @@ impl RunRequest {
             name.push_str(&format!("-{}", self.rules.strategy).replace([',', '='], "-"));
         }
         if !self.rules.settings.pinned.is_empty() {
-            name.push_str(&format!(
-                "-{:.6}",
-                hash_text(PinnedSettings::arguments(&self.rules.settings.pinned).as_bytes())
-            ));
+            let hash = hash_text(PinnedSettings::arguments(&self.rules.settings.pinned).as_bytes());
+            name.push_str(&format!("-{hash:.6}"));
         }
         name
     }
@@ -222,10 +218,11 @@ impl RunRequest {
     /// Returns the outcome if the worker's process ended before it answered.
     pub(crate) fn lost(&self, verdict: Verdict, violation: Violation) -> RunResult {
         let lost = RunResult::lost(&self.story, self.seed, self.bug.as_deref(), verdict, violation);
-        let has_explicit_schedule = self.schedule != super::portfolio::schedule_of(self.seed);
+        let schedule = self.schedule;
+        let has_explicit_schedule = schedule != super::portfolio::schedule_of(self.seed);
         RunResult {
             lineage: self.lineage(),
-            schedule: self.schedule,
+            schedule,
             has_explicit_schedule,
             rules: self.rules.clone(),
             ..lost

@@ -1,8 +1,8 @@
-//! Lets several seeds of a story share the same startup phase, called a shared start.
+//! Lets several seeds of a story share the same startup phase, called a *shared start*, so that a slow cluster need not
+//! boot for each of them. `Story::starts` says which seeds form a group.
 //!
-//! The world boots with the lowest of these seeds and without a scheduling strategy. The run's own
-//! seed and schedule take over when the story calls `end_shared_start`. The result is the same
-//! whether the run begins at time 0 or is a [branch](super::branch) of a snapshot.
+//! The world boots with the lowest of these seeds, under a plain schedule. The run's own seed and schedule take over at
+//! `end_shared_start`. The result is the same from time 0 as from a snapshot, as a [branch](super::branch).
 
 use std::time::Duration;
 
@@ -17,6 +17,11 @@ use crate::story::context::{RunContext, SeedAndSchedule, planned_condition};
 use crate::support::RandomStream;
 use crate::weather::conditions::{Condition, Dimension};
 
+/// Returns the seed with which the world of a run boots.
+pub(super) fn boot_seed(story: &Story, request: &RunRequest) -> u64 {
+    SeedAndSchedule::shared(story, request).map_or(request.seed, |start| start.seed)
+}
+
 impl SeedAndSchedule {
     pub(super) fn of(story: &Story, request: &RunRequest) -> Self {
         Self { seed: request.seed, schedule: story.schedule(request.schedule) }
@@ -26,12 +31,14 @@ impl SeedAndSchedule {
     pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<Self> {
         let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
         // The switches are off for findings of earlier formats, which must replay as they were saved.
-        if !request.rules.switches().interleaves_starts {
+        let switches = request.rules.switches();
+        if !switches.shares_starts || (story.allows_early_faults && may_have_early_faults(request)) {
+            return None;
+        }
+        if !switches.interleaves_starts {
             starts.interleaved = 1;
         }
         let schedule = match request.schedule {
-            _ if !request.rules.switches().shares_starts => return None,
-            _ if story.allows_early_faults && may_have_early_faults(request) => return None,
             // This is the exhaustive search, which must control the order of events from time 0.
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
@@ -41,7 +48,7 @@ impl SeedAndSchedule {
     }
 }
 
-/// Returns whether a run is to draw the condition that faults begin while its cluster forms.
+/// Predicts whether the run will draw the condition that faults begin while its cluster forms. Its start is then its own.
 fn may_have_early_faults(request: &RunRequest) -> bool {
     let RunRequest { seed, rules, overrides, pass, .. } = request;
     // A rehearsal has no faults, but repeats the setup if its options keep that condition.
@@ -50,8 +57,9 @@ fn may_have_early_faults(request: &RunRequest) -> bool {
     }
     // A run that is similar to a finding has another seed, and gets the condition from an override.
     let stream = RandomStream::Setting(&Dimension::Start.setting()).to_string();
-    overrides.points.get(&stream).is_some_and(|points| points.values().any(|index| *index > 0))
-        || planned_condition(Dimension::Start, *seed, &rules.settings) == Condition::FormingCluster
+    let is_overridden =
+        overrides.points.get(&stream).is_some_and(|values| values.values().any(|value| *value > 0));
+    is_overridden || planned_condition(Dimension::Start, *seed, &rules.settings) == Condition::FormingCluster
 }
 
 impl RunContext {
@@ -63,11 +71,13 @@ impl RunContext {
     /// Makes reading the clock take microseconds in some seeds. Computing takes no virtual time, so a program that
     /// measures its own work would otherwise always get zero.
     pub fn vary_clock_reads(&self) {
+        const MIN_NS: u64 = 1000;
+        const MAX_EXTRA_NS: u64 = 2000;
         let world = World::of_this_thread();
         if self.switches().varies_clock_reads
-            && let Some(extra) = world.stream("clock reads").rarely_below(Ratio::percent(40), 2000)
+            && let Some(extra) = world.stream("clock reads").rarely_below(Ratio::percent(40), MAX_EXTRA_NS)
         {
-            world.slow_down_clock_reads(Duration::from_nanos(1000 + extra));
+            world.slow_down_clock_reads(Duration::from_nanos(MIN_NS + extra));
         }
     }
 

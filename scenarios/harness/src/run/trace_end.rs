@@ -1,5 +1,5 @@
-//! Appends to a trace what is only known after the final checks: the history, and the operations that contradict each
-//! other.
+//! Appends to a trace what is only known after the final checks: the history, and its *dispute*, which consists of the
+//! operations that contradict each other and the value that they disagree about.
 
 use serde::Serialize;
 use serde_json::json;
@@ -29,20 +29,20 @@ pub(super) fn finish(
     dispute: Option<Dispute>,
     history: Option<String>,
 ) {
-    let dispute = dispute.filter(|_| !outcome.failures.is_empty());
-    // The dispute is secondary if the run's main failure is not about the history.
-    let is_secondary =
-        outcome.failures.len() > 1 && !outcome.violation().is_some_and(Violation::is_of_history);
+    let dispute = if outcome.failures.is_empty() { None } else { dispute };
     outcome.disputed_value = dispute.as_ref().and_then(Dispute::searchable_value);
     let Some(trace) = trace else { return };
-    // Whether this run has searched its messages and files for the disputed value.
-    let is_searched = request.follows.is_some() && request.follows == outcome.disputed_value;
-    let dispute = dispute.map(|dispute| Dispute { is_secondary, is_searched, ..dispute });
-    let order = dispute.map(|dispute| {
-        json!(OrderLine { at: outcome.at_ns, node: "world", event: "order", cause: 0, dispute })
-    });
-    for line in order.into_iter().chain(history.map(|history| json!({"history": history}))) {
-        trace.extend(format!("{line}\n").bytes());
+    let mut append = |line: serde_json::Value| trace.extend(format!("{line}\n").bytes());
+    if let Some(mut dispute) = dispute {
+        // The run's main failure may be about something else.
+        dispute.is_secondary =
+            outcome.failures.len() > 1 && !outcome.violation().is_some_and(Violation::is_of_history);
+        // Whether this run has searched its messages and files for the disputed value.
+        dispute.is_searched = request.follows.is_some() && request.follows == outcome.disputed_value;
+        append(json!(OrderLine { at: outcome.at_ns, node: "world", event: "order", cause: 0, dispute }));
+    }
+    if let Some(history) = history {
+        append(json!({"history": history}));
     }
 }
 

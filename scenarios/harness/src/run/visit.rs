@@ -6,33 +6,24 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use stormglass_sim::process::debugger::{Observer, observe_with};
-use stormglass_sim::{Seed, Sim, World, guard};
+use stormglass_sim::{Seed, Sim, guard};
 
 use super::mode::ExecutionMode;
 use super::passes::RehearsalCache;
+use super::start::boot_seed;
 use super::{CompletedRun, RunRequest, STACK, perform};
 use crate::outcome::{RunPass, RunResult};
 use crate::story::Story;
-use crate::story::context::SeedAndSchedule;
 
-/// Runs a request until a time, or to its end, and then runs `visitor`.
-pub(crate) fn visit(
-    story: &Story,
-    mut request: RunRequest,
-    time: Duration,
-    visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
-) -> RunResult {
-    past_loops(story, &mut request, move |sim| sim.visit_at(time, visitor))
-}
-
-/// Makes a run. Whenever an executable's endless loop ends it, adds that loop to `request` and starts again.
-fn past_loops(
+/// Makes a run, after calling `prepare`. Whenever an executable's endless loop ends it, adds that loop to `request` and
+/// starts again.
+pub(crate) fn run_with_retries(
     story: &Story,
     request: &mut RunRequest,
     prepare: impl FnOnce(&mut Sim) + Clone + Send,
 ) -> RunResult {
     loop {
-        let ran = once(story, request, prepare.clone());
+        let ran = run_once(story, request, prepare.clone());
         match ran.retry_with(&request.loops) {
             Some(loops) => request.loops = loops,
             None => return ran.attempt.outcome,
@@ -40,8 +31,8 @@ fn past_loops(
     }
 }
 
-fn once(story: &Story, request: &RunRequest, prepare: impl FnOnce(&mut Sim) + Send) -> CompletedRun {
-    let seed = SeedAndSchedule::shared(story, request).map_or(request.seed, |start| start.seed);
+fn run_once(story: &Story, request: &RunRequest, prepare: impl FnOnce(&mut Sim) + Send) -> CompletedRun {
+    let seed = boot_seed(story, request);
     let (story, request) = (story.clone(), request.clone());
     guard::on_fresh_thread(seed, STACK, move || {
         perform(&story, &request, &ExecutionMode::Tasks, |config| {
@@ -75,25 +66,30 @@ pub struct ObservedRun {
 }
 
 impl ObservedRun {
-    /// Runs the request with all the retries and rehearsals that a worker would make. Each run but a rehearsal gets a
-    /// new observer. Keeps the request of the last observed run, so that `repeat` gives the same run.
+    /// Runs the request as a worker would, which may take several runs: rehearsals without faults, a second pass (see
+    /// `passes.rs`), and retries after endless loops. Each run but a rehearsal gets a new observer. Keeps the request of
+    /// the last observed run, so that `repeat` gives the same run.
     pub fn settle(
         &mut self,
         story_of: &dyn Fn(&RunRequest) -> Option<Story>,
         new_observer: &(dyn Fn() -> Box<dyn Observer> + Sync),
     ) -> RunResult {
         let mut request = self.request.clone();
-        let mut perform = |request: &RunRequest| {
+        let mut run_pass = |request: &RunRequest| {
             if let RunPass::Rehearsal { .. } = request.pass {
                 let rehearsed = story_of(request);
-                return past_loops(rehearsed.as_ref().unwrap_or(&self.story), &mut request.clone(), |_| {});
+                return run_with_retries(
+                    rehearsed.as_ref().unwrap_or(&self.story),
+                    &mut request.clone(),
+                    |_| {},
+                );
             }
             self.request = request.clone();
-            past_loops(&self.story, &mut self.request, |_| observe_with(new_observer()))
+            run_with_retries(&self.story, &mut self.request, |_| observe_with(new_observer()))
         };
         let mut rehearsals = RehearsalCache::default();
-        rehearsals.add_role_counts(&self.story, &mut request, &mut perform);
-        let outcome = rehearsals.run(&request, &mut perform);
+        rehearsals.add_role_counts(&self.story, &mut request, &mut run_pass);
+        let outcome = rehearsals.run(&request, &mut run_pass);
         // Breakpoints and steps take any amount of CPU time.
         self.request.timeout = None;
         outcome
@@ -101,6 +97,6 @@ impl ObservedRun {
 
     /// Makes the run once more.
     pub fn repeat(&self, observer: impl Observer + Send + 'static) -> RunResult {
-        once(&self.story, &self.request, |_| observe_with(Box::new(observer))).attempt.outcome
+        run_once(&self.story, &self.request, |_| observe_with(Box::new(observer))).attempt.outcome
     }
 }

@@ -1,5 +1,4 @@
-//! Tracks the files that the current command reads and writes, so that an output cannot overwrite an input or another
-//! kind of output.
+//! Tracks the files that a command reads and writes, so that an output overwrites no input and no other kind of file.
 
 use std::io;
 use std::path::{Component, Path, PathBuf};
@@ -39,8 +38,7 @@ fn claims() -> MutexGuard<'static, Vec<PathClaim>> {
     CLAIMS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Makes a path absolute and resolves its symbolic links. Unlike `canonicalize`, this works even if
-/// parts of the path do not exist yet.
+/// Makes a path absolute and resolves its symbolic links. Unlike `canonicalize`, it accepts parts that do not exist.
 pub(crate) fn resolve(path: &Path) -> PathBuf {
     fn follow(resolved: &mut PathBuf, path: &Path, links_left: &mut u32) {
         for part in path.components() {
@@ -77,7 +75,9 @@ pub(crate) fn claim(path: &Path, role: FileRole) -> io::Result<()> {
     };
     let mut claims = claims();
     let conflict = claims.iter().find(|other| other.identity == identity && other.role != role);
-    if let Some(other) = conflict.filter(|_| identity != PathIdentity::Special) {
+    if identity != PathIdentity::Special
+        && let Some(other) = conflict
+    {
         return Err(io::Error::other(if [role, other.role].contains(&FileRole::Input) {
             "the file is both an input and an output of this command, so it is not replaced; choose another path for the output"
         } else {

@@ -2,8 +2,16 @@
 
 use std::{fmt, io};
 
-/// The exit code of a command, or why it could not be carried out.
-pub type CommandResult = Result<u8, CommandError>;
+/// The result of a command, by default its exit code, or why it could not be carried out.
+pub type CommandResult<T = u8> = Result<T, CommandError>;
+
+/// The line to append when a seed does not replay. It is empty on platforms where calls of libc are intercepted.
+pub(crate) const LIKELY_CAUSE: &str = if stormglass_sim::guard::COVERED {
+    ""
+} else {
+    "\nThe likely cause is the order of a `HashMap` or `HashSet`, or a direct use of the clock, random numbers, files \
+     or threads, which Stormglass controls only on Linux. Use `BTreeMap`, `BTreeSet` and `stormglass_sim`."
+};
 
 /// Why a command could not be carried out.
 #[derive(Debug)]
@@ -27,6 +35,11 @@ impl CommandError {
     /// An error in the arguments or the input.
     pub fn usage(text: impl Into<String>) -> CommandError {
         CommandError::Usage(text.into())
+    }
+
+    /// The error for a file that cannot be read, written or executed, through no fault of the user.
+    pub(crate) fn of_file(path: &std::path::Path, error: io::Error) -> CommandError {
+        CommandError::Internal(format!("{}: {error}", path.display()))
     }
 
     /// The error for a gdb that has not started.

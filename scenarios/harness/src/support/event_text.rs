@@ -13,31 +13,24 @@ pub(crate) fn event(line: &Value) -> String {
         other => other.to_string(),
     };
     let node = text("node");
-    let kind = || match line["reply"].is_null() {
-        true => text("kind"),
-        false => format!("its answer to {}", text("kind")),
-    };
     match line["event"].as_str().unwrap_or_default() {
         "spawn" => format!("{node} started task {}, at {}", text("task"), text("site")),
         "run" if line["task"] == 0 => "the story ran".into(),
         "run" => format!("task {} of {node} ran", text("task")),
         "exit" => format!("task {} of {node} ended", text("task")),
         "timer" => format!("a timer of {node} fired"),
-        "send" => format!("{node} sent {} to {}", kind(), text("to")),
+        "send" if line["reply"].is_null() => format!("{node} sent {} to {}", text("kind"), text("to")),
+        "send" => format!("{node} sent its answer to {} to {}", text("kind"), text("to")),
         "deliver" => format!("{node} got {} from {}", text("kind"), text("from")),
-        "drop" => format!("a message from {node} to {} was lost{}", text("to"), loss(&text("why"))),
+        "drop" => format!("a message from {node} to {} was lost{}", text("to"), reason_of_loss(&text("why"))),
         "node" => format!("{} of {node}", text("what")),
         "clock" => format!("the clock of {node}: {}", text("what")),
         "link" => format!("the link from {node} to {}: {}", text("to"), text("what")),
         "disk" => {
             let result =
                 ["error", "message", "payload", "result"].into_iter().find(|name| !line[*name].is_null());
-            format!(
-                "on the disk of {node}: {} of {}: {}",
-                text("op"),
-                text("path"),
-                text(result.unwrap_or("result"))
-            )
+            let result = text(result.unwrap_or("result"));
+            format!("on the disk of {node}: {} of {}: {result}", text("op"), text("path"))
         }
         "syscall" => format!("thread {} of {node} called {}", text("thread"), text("message")),
         "client" => format!("{node}: {} of {}", text("what"), text("message")),
@@ -50,8 +43,7 @@ pub(crate) fn event(line: &Value) -> String {
     }
 }
 
-/// Says why a message was lost.
-fn loss(why: &str) -> String {
+fn reason_of_loss(why: &str) -> String {
     let reason = match why {
         "Random" => return " by chance".into(),
         "Rule" => "a rule of the test drops it",

@@ -83,8 +83,7 @@ enum Impact {
     DataLoss,
 }
 
-/// How a fault kind is scheduled when the fault plan does not use episodes (groups of related
-/// faults).
+/// How a fault kind is scheduled in a plan without *episodes*, which are groups of related faults.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Occurs {
     /// The fault occurs with some probability, and is never scheduled as a single fault with a time and a target.
@@ -93,16 +92,14 @@ pub(crate) enum Occurs {
     DiskRate,
     /// The fault recurs periodically, independently of other kinds.
     Periodic,
-    /// The fault occurs only as part of an episode (a group of related faults), so enabling it
-    /// forces the fault plan to use episodes.
+    /// The fault occurs only as part of an episode, so enabling it forces the plan to use episodes.
     Episode,
 }
 
 /// The stream name and the display name of a fault kind whose occurrences `shrink` can remove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FaultName {
-    /// The name of the fault's random streams. Saved findings contain this name, so it must not
-    /// change.
+    /// The name of the fault's random streams. Saved findings contain it, so it must not change.
     pub(crate) stream: &'static str,
     /// The name in messages and reports.
     pub(crate) noun: &'static str,
@@ -184,9 +181,8 @@ impl Kind {
         TABLE.iter().filter(move |row| row.occurs == occurs).map(|row| row.kind)
     }
 
-    /// Returns whether this kind can be injected as a single fault, a
-    /// [`Strike`](crate::weather::Strike). The other kinds set a probability or stand for a group
-    /// of faults.
+    /// Returns whether this kind can be injected as a single fault, a [`Strike`](crate::weather::Strike). The other
+    /// kinds set a probability or stand for a group of faults.
     pub fn can_strike(self) -> bool {
         self.row().occurs != Occurs::Rate
     }
@@ -216,7 +212,6 @@ impl Kind {
         serde_json::json!(self).as_str().unwrap_or_default().to_owned()
     }
 
-    /// Returns whether this fault destroys synced data.
     pub(crate) fn destroys_data(self) -> bool {
         self.row().impact == Impact::DataLoss
     }
@@ -229,8 +224,7 @@ impl Kind {
             || matches!(self, SyncErrors | ReadErrors | WriteErrors)
     }
 
-    /// Returns this kind's stream name and display name. They are placeholders unless `can_strike`
-    /// is true.
+    /// Returns this kind's stream name and display name. They are placeholders unless it `can_strike`.
     pub(crate) fn name(self) -> FaultName {
         self.row().name
     }
@@ -244,11 +238,8 @@ impl FaultName {
 
     pub(crate) fn all() -> impl Iterator<Item = FaultName> {
         let points = [CrashPoint::Synced, CrashPoint::Replying].map(FaultName::from);
-        Kind::all()
-            .filter(|kind| kind.can_strike())
-            .map(Kind::name)
-            .chain(points)
-            .chain([FaultName::FINAL_RESTART, FaultName::FINAL_OUTAGE])
+        let kinds = Kind::all().filter(|kind| kind.can_strike()).map(Kind::name);
+        kinds.chain(points).chain([FaultName::FINAL_RESTART, FaultName::FINAL_OUTAGE])
     }
 }
 

@@ -33,8 +33,7 @@ pub(crate) const PCAP_HEADER: [u32; 6] = [0xa1b2_3c4d, 4 << 16 | 2, 0, 0, 1 << 1
 /// The beginning of an exported history, which continues with the format number.
 pub const HISTORY_HEADER: &str = "# stormglass history, format ";
 
-/// Identifies JSON outputs: a file has the first kind whose keys all occur in its first JSON
-/// object.
+/// Identifies JSON outputs: a file has the first kind whose keys all occur in its first JSON object.
 const JSON_KEYS: [(FileKind, &[&str]); 6] = [
     (FileKind::Trace, &["at", "node", "event"]),
     (FileKind::Mutants, &["stormglass", "mutants"]),
@@ -59,10 +58,14 @@ const TEXTS: [(FileKind, &str, &str); 4] = [
 
 const HEAD_BYTES: u64 = 64 << 10;
 
+pub(crate) fn begins_with(path: &Path, prefix: &[u8]) -> bool {
+    let mut head = vec![0; prefix.len()];
+    File::open(path).and_then(|mut file| file.read_exact(&mut head)).is_ok() && head == prefix
+}
+
 impl FileKind {
-    /// Detects which kind of Stormglass output `content` is, if any. Every gzip file counts as a
-    /// bundle, because this crate cannot read archives; the front end inspects one before
-    /// overwriting it.
+    /// Detects which kind of Stormglass output `content` is, if any. Every gzip file counts as a bundle, because this
+    /// crate cannot read archives; the front end inspects one before overwriting it.
     pub(crate) fn of(mut content: impl Read) -> Option<FileKind> {
         let mut head = Vec::new();
         content.by_ref().take(HEAD_BYTES).read_to_end(&mut head).ok()?;
@@ -75,32 +78,29 @@ impl FileKind {
         // An editor or Git may have added a byte order mark or carriage returns.
         let head = head.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&head);
         let text = String::from_utf8_lossy(head).replace('\r', "");
-        if let Some((kind, ..)) =
-            TEXTS.iter().find(|(_, start, later)| text.starts_with(start) && text.contains(later))
-        {
-            return Some(*kind);
+        for (kind, start, marker) in TEXTS {
+            if text.starts_with(start) && text.contains(marker) {
+                return Some(kind);
+            }
         }
         let json = serde_json::Deserializer::from_reader(BufReader::new(head.chain(content)));
         let object: BTreeMap<String, IgnoredAny> = json.into_iter().next()?.ok()?;
-        JSON_KEYS
-            .iter()
-            .find(|(_, keys)| keys.iter().all(|key| object.contains_key(*key)))
-            .map(|(kind, _)| *kind)
-    }
-
-    fn matches(self, mut file: File) -> bool {
-        let FileKind::Prefixed(prefix) = self else { return FileKind::of(file) == Some(self) };
-        let mut head = vec![0; prefix.len()];
-        file.read_exact(&mut head).is_ok() && head == prefix.as_bytes()
+        let has_all = |keys: &[&str]| keys.iter().all(|key| object.contains_key(*key));
+        JSON_KEYS.into_iter().find(|(_, keys)| has_all(keys)).map(|(kind, _)| kind)
     }
 
     /// Fails if the path leads to a regular file that is neither empty nor of this kind.
     pub(crate) fn check_replaceable(self, path: &Path) -> io::Result<()> {
         let has_content = path.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
-        if has_content && !self.matches(File::open(path)?) {
-            return Err(self.refusal());
+        if !has_content {
+            return Ok(());
         }
-        Ok(())
+        let file = File::open(path)?;
+        let is_same_kind = match self {
+            FileKind::Prefixed(prefix) => begins_with(path, prefix.as_bytes()),
+            _ => FileKind::of(file) == Some(self),
+        };
+        if is_same_kind { Ok(()) } else { Err(self.refusal()) }
     }
 
     /// Returns the error that refuses to overwrite an existing file because it is not of this kind.

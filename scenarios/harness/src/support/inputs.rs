@@ -19,7 +19,7 @@ pub fn hash_text(content: impl Read) -> String {
 }
 
 /// Names what has changed, if anything has: `the program etcd, the file client.py`.
-pub(crate) fn changes(then: &Hashes, now: &Hashes, except: &[String]) -> Option<String> {
+pub(crate) fn changed_hashes(then: &Hashes, now: &Hashes, except: &[String]) -> Option<String> {
     let names: BTreeSet<&String> = then.keys().chain(now.keys()).collect();
     let changed =
         names.into_iter().filter(|name| then.get(*name) != now.get(*name) && !except.contains(name));

@@ -25,10 +25,9 @@ const SIGNALS: &[c_int] = &[
 const REPETITION_MS: u64 = 500;
 
 /// The first signal, or 0.
-static FIRST: AtomicI32 = AtomicI32::new(0);
+static FIRST_SIGNAL: AtomicI32 = AtomicI32::new(0);
 
-/// The time of the first signal on [`CLOCK`].
-static FIRST_AT_MS: AtomicU64 = AtomicU64::new(u64::MAX);
+static FIRST_SIGNAL_AT_MS: AtomicU64 = AtomicU64::new(u64::MAX);
 
 static CLOCK: OnceLock<Stopwatch> = OnceLock::new();
 
@@ -62,16 +61,16 @@ impl Drop for SignalGuard {
 }
 
 extern "C" fn handle(signal: c_int) {
-    _ = FIRST.compare_exchange(0, signal, SeqCst, SeqCst);
+    _ = FIRST_SIGNAL.compare_exchange(0, signal, SeqCst, SeqCst);
     let now = CLOCK.get().map_or(0, |clock| clock.elapsed().as_millis() as u64);
-    if now.saturating_sub(FIRST_AT_MS.fetch_min(now, SeqCst)) > REPETITION_MS {
+    if now.saturating_sub(FIRST_SIGNAL_AT_MS.fetch_min(now, SeqCst)) > REPETITION_MS {
         end_if_caught();
     }
 }
 
 /// Returns the name of the signal that was caught, if any.
 pub(crate) fn signal() -> Option<&'static str> {
-    match FIRST.load(SeqCst) {
+    match FIRST_SIGNAL.load(SeqCst) {
         0 => None,
         libc::SIGINT => Some("Ctrl-C"),
         libc::SIGTERM => Some("SIGTERM"),
@@ -81,7 +80,7 @@ pub(crate) fn signal() -> Option<&'static str> {
 
 /// Ends the process by the signal that was caught, if any.
 pub(super) fn end_if_caught() {
-    let signal @ 1.. = FIRST.load(SeqCst) else { return };
+    let signal @ 1.. = FIRST_SIGNAL.load(SeqCst) else { return };
     // SAFETY: the calls take no pointers, and are async-signal-safe.
     unsafe {
         if cfg!(unix) {

@@ -1,12 +1,12 @@
 //! Formats paths as `file://` URLs that can be clicked in a terminal.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use super::error::CommandError;
 
 /// Returns a `file:` URL, which terminals show as a link.
 pub(crate) fn link(path: &Path) -> Result<String, CommandError> {
-    let path: PathBuf = std::path::absolute(path)?;
+    let path = std::path::absolute(path)?;
     // On Windows, an absolute path begins with a drive letter, or with the two separators before a server.
     let mut link = match path.as_os_str().as_encoded_bytes() {
         [_, b':', ..] if cfg!(windows) => "file:///",
@@ -25,4 +25,14 @@ pub(crate) fn link(path: &Path) -> Result<String, CommandError> {
         }
     }
     Ok(link)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_has_no_space_and_no_control_character() {
+        assert_eq!(link(Path::new("/a b/ä\x1b.html")).unwrap(), "file:///a%20b/%C3%A4%1B.html");
+    }
 }

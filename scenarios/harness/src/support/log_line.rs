@@ -35,17 +35,15 @@ pub struct LogLine {
     pub message: String,
 }
 
-/// The most words before the level.
-const PREFIX: usize = 6;
+const MAX_WORDS_BEFORE_LEVEL: usize = 6;
 
 const MONTHS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec";
 
 impl LogLine {
     /// Returns whether a line of a standard stream is a message of an Antithesis SDK, which is not meant for people.
     pub fn is_sdk_message(line: &[u8]) -> bool {
-        line.trim_ascii_start()
-            .strip_prefix(b"{")
-            .is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\"antithesis_"))
+        let object = line.trim_ascii_start().strip_prefix(b"{");
+        object.is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\"antithesis_"))
     }
 
     /// Parses a log line into its level and message. A line in an unknown format has no level.
@@ -64,14 +62,14 @@ fn json(text: &str) -> Option<LogLine> {
 }
 
 fn logfmt(text: &str) -> Option<LogLine> {
-    let level = text.split(' ').take(PREFIX).find_map(|word| word.strip_prefix("level="))?;
+    let level = text.split(' ').take(MAX_WORDS_BEFORE_LEVEL).find_map(|word| word.strip_prefix("level="))?;
     Some(LogLine { level: LogLevel::named(level), message: text.split_once(" msg=")?.1.to_owned() })
 }
 
 /// Reads a level that follows only numbers, a date and words in brackets.
 fn prefixed(text: &str) -> Option<LogLine> {
     let mut rest = text.trim();
-    for place in 0..=PREFIX {
+    for place in 0..=MAX_WORDS_BEFORE_LEVEL {
         let (word, after) = rest.split_once(char::is_whitespace)?;
         let level = match word {
             // Redis marks the level with a symbol.

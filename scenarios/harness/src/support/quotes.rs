@@ -1,4 +1,5 @@
-//! Counts the errors of operations and actions, so that a result can quote the most telling ones.
+//! Counts the error messages of a test, so that a result can quote the most telling ones. The *subject* of an error is
+//! the operation, action or command that got it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,14 +7,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use stormglass_checker::Sort;
 
-/// The most characters of an error that are kept.
-const MAX_LENGTH: usize = 200;
+const MAX_ERROR_CHARS: usize = 200;
+const MAX_ERRORS_PER_SUBJECT: usize = 50;
 
-/// The most different errors that are kept for one subject.
-const MAX_ERRORS: usize = 50;
-
-/// For each operation, action or other subject, how often it had each error. One error stands for all that differ from
-/// it only in numbers.
+/// For each subject, how often it had each error. One error stands for all that differ from it only in numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ErrorCounts {
@@ -54,6 +51,7 @@ pub struct QuotedError<'a> {
 }
 
 /// One error, with all subjects that had it.
+#[derive(Default)]
 pub(crate) struct RankedError<'a> {
     pub(crate) subjects: Vec<&'a str>,
     pub(crate) text: &'a str,
@@ -66,12 +64,11 @@ pub(crate) struct RankedError<'a> {
 impl QuotedError<'_> {
     /// Returns whether the texts differ only in numbers.
     pub(crate) fn is_like(self, other: QuotedError<'_>) -> bool {
-        are_alike(self.text, other.text)
+        differ_only_in_numbers(self.text, other.text)
     }
 }
 
-/// Returns whether two texts differ only in numbers.
-fn are_alike(one: &str, other: &str) -> bool {
+fn differ_only_in_numbers(one: &str, other: &str) -> bool {
     words(one).eq(words(other))
 }
 
@@ -82,22 +79,23 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 /// Shortens what a program has printed to a part of one line.
 pub(crate) fn excerpt(text: &str) -> String {
     let mut characters = text.trim().chars().map(|c| if c.is_whitespace() { ' ' } else { c });
-    let mut line = String::from_iter(characters.by_ref().take(MAX_LENGTH));
+    let mut line = String::from_iter(characters.by_ref().take(MAX_ERROR_CHARS));
     line.extend(characters.next().map(|_| '…'));
     line
 }
 
 fn add_to(counts: &mut CountsBySubject, QuotedError { subject, text, mut count, .. }: QuotedError<'_>) {
     let errors = counts.entry(subject.to_owned()).or_default();
-    if let Some(known) = errors.get_mut(text) {
-        return *known += count;
+    if let Some(existing) = errors.get_mut(text) {
+        *existing += count;
+        return;
     }
     let mut text = excerpt(text);
     // Among similar errors, keep the text that sorts first, so that the order in which runs end does not matter.
-    if let Some(alike) = errors.keys().find(|other| are_alike(other, &text)).cloned() {
+    if let Some(alike) = errors.keys().find(|other| differ_only_in_numbers(other, &text)).cloned() {
         count += errors.remove(&alike).unwrap_or(0);
         text = text.min(alike);
-    } else if errors.len() == MAX_ERRORS {
+    } else if errors.len() == MAX_ERRORS_PER_SUBJECT {
         let rarest = errors.iter().min_by_key(|(_, count)| **count).map(|(text, _)| text.clone());
         errors.remove(&rarest.unwrap_or_default());
     }
@@ -127,8 +125,10 @@ impl ErrorCounts {
             quotes(&self.errors_without_faults, ErrorSource::ProgramWithoutFaults)
                 .chain(quotes(&self.simulator_errors, ErrorSource::Simulator))
         };
+        // `errors` includes both parts, so subtract them.
         let rest = quotes(&self.errors, ErrorSource::Program).map(move |error| {
-            let alike = parts().filter(|it| it.subject == error.subject && are_alike(it.text, error.text));
+            let alike = parts()
+                .filter(|it| it.subject == error.subject && differ_only_in_numbers(it.text, error.text));
             QuotedError { count: error.count.saturating_sub(alike.map(|it| it.count).sum()), ..error }
         });
         rest.filter(|error| error.count > 0).chain(parts())
@@ -140,19 +140,13 @@ impl ErrorCounts {
         let mut ranked: Vec<RankedError<'_>> = Vec::new();
         for QuotedError { subject, text, count, source } in self.all() {
             let is_of_simulator = source == ErrorSource::Simulator;
-            let known = ranked
-                .iter()
-                .position(|it| it.is_of_simulator == is_of_simulator && are_alike(it.text, text));
-            let index = known.unwrap_or_else(|| {
-                ranked.push(RankedError {
-                    subjects: Vec::new(),
-                    text,
-                    count: 0,
-                    without_faults: 0,
-                    is_of_simulator,
-                });
-                ranked.len() - 1
-            });
+            let is_alike = |error: &RankedError<'_>| {
+                error.is_of_simulator == is_of_simulator && differ_only_in_numbers(error.text, text)
+            };
+            let index = ranked.iter().position(is_alike).unwrap_or(ranked.len());
+            if index == ranked.len() {
+                ranked.push(RankedError { text, is_of_simulator, ..RankedError::default() });
+            }
             let error = &mut ranked[index];
             if let Err(at) = error.subjects.binary_search(&subject) {
                 error.subjects.insert(at, subject);
@@ -160,10 +154,11 @@ impl ErrorCounts {
             error.count += count;
             error.without_faults += if source == ErrorSource::ProgramWithoutFaults { count } else { 0 };
         }
-        ranked.order_by_key(|it| {
-            let percent = (100 * it.without_faults).div_ceil(it.count.max(1));
-            let is_ranked_by_count = it.is_of_simulator || percent > 0;
-            (it.is_of_simulator, Reverse(percent), Reverse(is_ranked_by_count.then_some(it.count)), it.count)
+        ranked.order_by_key(|error| {
+            let percent_without_faults = (100 * error.without_faults).div_ceil(error.count.max(1));
+            let is_commonest_first = error.is_of_simulator || percent_without_faults > 0;
+            let commonness = if is_commonest_first { Some(error.count) } else { None };
+            (error.is_of_simulator, Reverse(percent_without_faults), Reverse(commonness), error.count)
         });
         ranked
     }

@@ -1,4 +1,5 @@
 //! The names of the random streams that stories and the weather use. A stream holds all decisions of one purpose.
+//! `shrink` and the reports parse these names to tell what a decision was about.
 
 use std::fmt;
 
@@ -10,11 +11,9 @@ use super::fault_table::FaultName;
 /// The stream that chooses between periodic faults and episodes (groups of related faults).
 pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
 
-/// The stream that varies a generated workload over time. If it is disabled (calm), the workload is
-/// steady.
+/// The stream that varies a generated workload over time. With its fault-free values, the workload is steady.
 pub(crate) const WORKLOAD_PHASES: &str = "workload phases";
 
-/// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
 
 /// Returns the name of the stream that decides whether each fault that a fault strategy has planned takes place.
@@ -22,9 +21,8 @@ pub(crate) fn of_steps(fault: FaultName) -> String {
     format!("{}/stored", RandomStream::Happens(fault))
 }
 
-/// Decides whether one fault takes place. It always does, except when `shrink` tests whether the failure
-/// occurs without it. The decision has its own stream, so that it does not change the times of the other
-/// faults.
+/// Decides whether one fault takes place. It always does, except when `shrink` tests whether the failure occurs without
+/// it. The decision has its own stream, so that it does not change the times of the other faults.
 pub(crate) fn happens(world: World, fault: FaultName) -> bool {
     RandomStream::Happens(fault).open(world).happens()
 }
@@ -67,8 +65,7 @@ impl RandomStream<'_> {
 
 impl<'a> From<&'a str> for RandomStream<'a> {
     fn from(name: &'a str) -> RandomStream<'a> {
-        // A step may have any name, also one that ends like a stream of the simulator. So the prefixes come
-        // first.
+        // A step may have any name, also one that ends like a stream of the simulator. So the prefixes come first.
         if let Some(setting) = name.strip_prefix("story/settings/") {
             return RandomStream::Setting(setting);
         }
@@ -87,11 +84,13 @@ impl<'a> From<&'a str> for RandomStream<'a> {
         }
         let Some(name) = name.strip_prefix("weather/") else { return RandomStream::Other(name.into()) };
         let fault = |name: &str| FaultName::all().find(|fault| fault.stream == name);
-        let happens =
-            || name.split_once("/happens").and_then(|(name, _)| fault(name)).map(RandomStream::Happens);
-        let timing = || name.strip_suffix("/when").and_then(fault).map(RandomStream::Timing);
-        let kind = || fault(name).map(RandomStream::Kind);
-        happens().or_else(timing).or_else(kind).unwrap_or(RandomStream::Weather(name))
+        if let Some(fault) = name.split_once("/happens").and_then(|(name, _)| fault(name)) {
+            return RandomStream::Happens(fault);
+        }
+        if let Some(fault) = name.strip_suffix("/when").and_then(fault) {
+            return RandomStream::Timing(fault);
+        }
+        fault(name).map_or(RandomStream::Weather(name), RandomStream::Kind)
     }
 }
 

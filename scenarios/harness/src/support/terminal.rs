@@ -44,15 +44,11 @@ pub fn print_note(text: impl Display) {
 
 /// Prints a message without colours to stderr, and wraps its lines.
 pub(crate) fn print_wrapped_note(text: impl Display) {
-    _ = writeln!(
-        anstream::stderr().lock(),
-        "{}",
-        super::wrap::wrapped(&printable(&format!("stormglass: {text}")), 0)
-    );
+    let text = super::wrap::wrapped(&printable(&format!("stormglass: {text}")), 0);
+    _ = writeln!(anstream::stderr().lock(), "{text}");
 }
 
-/// Escapes the invisible characters of a text from a file, except line ends, so that it cannot control the
-/// terminal.
+/// Escapes the invisible characters of a text from a file, except line ends, so that it cannot control the terminal.
 pub fn printable(text: &str) -> String {
     let is_invisible = |c: char| {
         let steers_direction = matches!(
@@ -63,10 +59,7 @@ pub fn printable(text: &str) -> String {
     };
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
-        match is_invisible(c) {
-            true => shown.extend(c.escape_debug()),
-            false => shown.push(c),
-        }
+        if is_invisible(c) { shown.extend(c.escape_debug()) } else { shown.push(c) }
     }
     shown
 }

@@ -13,8 +13,7 @@ use super::os::os_string;
 /// The environment variable that passes a Stormglass command's arguments to the test binary.
 const VARIABLE: &str = "STORMGLASS_COMMAND";
 
-/// Separates the arguments in the environment variable.
-const SEPARATOR: u8 = 0x1f;
+const ARGUMENT_SEPARATOR: u8 = 0x1f;
 
 /// The first argument of a test program that is to run a command.
 pub(crate) const KEYWORD: &str = "stormglass";
@@ -36,7 +35,6 @@ pub struct TestProgram {
     pub is_integration: bool,
 }
 
-/// A target of a package, as cargo names it.
 pub(crate) struct CargoTarget {
     pub(crate) kind: &'static str,
     pub(crate) name: &'static str,
@@ -73,8 +71,10 @@ impl TestProgram {
     pub(crate) fn cargo_test(&self) -> String {
         // Cargo runs a test in its package's folder, but `file` is relative to the workspace. If the file is not found,
         // the package is not the workspace's root and needs `-p`.
-        let package = self.package.filter(|_| !Path::new(self.file).exists());
-        let package = package.map_or_else(String::new, |name| format!(" -p {name}"));
+        let package = match self.package {
+            Some(name) if !Path::new(self.file).exists() => format!(" -p {name}"),
+            _ => String::new(),
+        };
         let release = if cfg!(debug_assertions) { "" } else { " --release" };
         match self.target() {
             CargoTarget { kind: "lib", .. } => format!("{CARGO} test{release}{package} --lib"),
@@ -84,7 +84,7 @@ impl TestProgram {
 
     /// Sets up `command`, which starts this test binary, to run the Stormglass command with these arguments.
     pub(crate) fn pass(&self, command: &mut Command, arguments: &[OsString]) {
-        let arguments = arguments.join(&os_string(&[SEPARATOR]));
+        let arguments = arguments.join(&os_string(&[ARGUMENT_SEPARATOR]));
         let only = [self.test(), "--exact", "--include-ignored", "--nocapture", "--test-threads=1"];
         command.args(only).env(VARIABLE, arguments);
     }
@@ -106,7 +106,7 @@ pub(crate) fn pass_arguments(command: &mut Command, arguments: &[OsString]) {
 /// Returns the arguments of the command that this test program was started for.
 pub(crate) fn passed() -> Option<Vec<OsString>> {
     let arguments = std::env::var_os(VARIABLE)?;
-    Some(arguments.as_encoded_bytes().split(|byte| *byte == SEPARATOR).map(os_string).collect())
+    Some(arguments.as_encoded_bytes().split(|byte| *byte == ARGUMENT_SEPARATOR).map(os_string).collect())
 }
 
 #[cfg(test)]

@@ -1,5 +1,8 @@
 //! Shortens the values in a text for readers: `Debug` output loses its punctuation, long lists and strings are cut, and
 //! long numbers get short names. Traces and JSON keep the whole text.
+//!
+//! A text is parsed into a tree of [`TextPart`]s by its brackets and quotes. It is then rendered in ever terser
+//! [`ValueStyle`]s until it fits.
 
 use std::time::Duration;
 
@@ -7,16 +10,13 @@ use stormglass_sim::{Config, text};
 
 pub(crate) use super::terminal::cut;
 
-/// The number of characters that a value may take.
-const ROOM: usize = 110;
-
 /// The maximum nesting depth that is parsed. Deeper brackets count as plain text.
-const DEEPEST: usize = 24;
+const MAX_DEPTH: usize = 24;
 
-/// The most characters of a string, the most items of a list, and the longest run of one character.
-const STRING: usize = 60;
-const ITEMS: usize = 7;
-const RUN: usize = 24;
+const MAX_VALUE_CHARS: usize = 110;
+const MAX_STRING_CHARS: usize = 60;
+const MAX_ITEMS: usize = 7;
+const MAX_REPEATS: usize = 24;
 
 #[derive(PartialEq)]
 enum TextPart<'a> {
@@ -37,41 +37,46 @@ struct BracketGroup<'a> {
 /// Shortens the values in a sentence. If a large value has a *rival*, a different value of the same type in that
 /// sentence, only the parts in which they differ are kept. Otherwise its inner levels are omitted until it fits.
 pub(crate) fn sentence(text: &str) -> String {
-    let parts = parts(&mut &*text, None, 0);
-    let groups: Vec<&BracketGroup<'_>> = parts.iter().filter_map(TextPart::group).collect();
-    let shown = |part: &TextPart<'_>| {
-        let Some(group) = part.group() else { return ValueStyle::WHOLE.part(part, None, 0) };
-        let is_rival = |other: &&&BracketGroup<'_>| {
-            **other != group && (other.name, other.open) == (group.name, group.open)
-        };
-        let rival = groups.iter().find(is_rival).copied();
-        let shown = |depth, rival| ValueStyle { depth, form: ValueForm::Debug }.group(group, rival, 0);
-        let fitting = |text: &String| text.chars().count() <= ROOM;
-        match rival {
-            Some(_) => Some(shown(DEEPEST, None))
-                .filter(fitting)
-                .unwrap_or_else(|| cut(&shown(DEEPEST, rival), ROOM)),
-            None => {
-                let mut texts = [DEEPEST, 3, 2].into_iter().map(|depth| shown(depth, None));
-                texts
-                    .find(fitting)
-                    .unwrap_or_else(|| cut(&shown(1 + usize::from(group.open == '['), None), ROOM))
-            }
-        }
+    let parts = parse(text);
+    let groups = || parts.iter().filter_map(TextPart::group);
+    let shorten = |part: &TextPart<'_>| {
+        let Some(group) = part.group() else { return ValueStyle::WHOLE.render(part, None, 0) };
+        let rival =
+            groups().find(|other| *other != group && (other.name, other.open) == (group.name, group.open));
+        shorten_group(group, rival)
     };
-    parts.iter().map(shown).collect()
+    parts.iter().map(shorten).collect()
+}
+
+fn shorten_group(group: &BracketGroup<'_>, rival: Option<&BracketGroup<'_>>) -> String {
+    let to_depth = |depth| ValueStyle { depth, form: ValueForm::Debug }.render_group(group, None, 0);
+    let fits = |text: &String| text.chars().count() <= MAX_VALUE_CHARS;
+    let whole = to_depth(MAX_DEPTH);
+    if fits(&whole) {
+        return whole;
+    }
+    if rival.is_some() {
+        return cut(&ValueStyle::WHOLE.render_group(group, rival, 0), MAX_VALUE_CHARS);
+    }
+    let least_depth = if group.open == '[' { 2 } else { 1 };
+    let shallower = [3, 2].into_iter().map(to_depth).find(fits);
+    shallower.unwrap_or_else(|| cut(&to_depth(least_depth), MAX_VALUE_CHARS))
 }
 
 /// Shortens the payload of a call to about `most` characters.
 pub(crate) fn payload(text: &str, most: usize) -> String {
-    let parts = parts(&mut &*text, None, 0);
-    let shown = |(depth, form)| {
-        parts.iter().map(|part| ValueStyle { depth, form }.part(part, None, 0)).collect::<String>()
+    use ValueForm::{BarePayload, Payload};
+    let parts = parse(text);
+    let render = |depth, form| -> String {
+        parts.iter().map(|part| ValueStyle { depth, form }.render(part, None, 0)).collect()
     };
-    let styles =
-        [(DEEPEST, ValueForm::Payload), (DEEPEST, ValueForm::BarePayload), (4, ValueForm::BarePayload)];
-    let fitting = styles.into_iter().map(shown).find(|text| text.chars().count() <= most);
-    fitting.unwrap_or_else(|| first_fields(&shown((3, ValueForm::BarePayload)), most))
+    for (depth, form) in [(MAX_DEPTH, Payload), (MAX_DEPTH, BarePayload), (4, BarePayload)] {
+        let text = render(depth, form);
+        if text.chars().count() <= most {
+            return text;
+        }
+    }
+    first_fields(&render(3, BarePayload), most)
 }
 
 /// Shortens a value to the whole fields that fit into about `most` characters, and closes its brackets.
@@ -109,7 +114,7 @@ pub(crate) fn without_runs(text: &str) -> String {
     while let Some(first) = rest.chars().next() {
         let (run, more) = rest.split_at(rest.len() - rest.trim_start_matches(first).len());
         match run.len() / first.len_utf8() {
-            count if count > RUN && !first.is_whitespace() => {
+            count if count > MAX_REPEATS && !first.is_whitespace() => {
                 shorter.push_str(&format!("{first}…({count} × {first})"))
             }
             _ => shorter.push_str(run),
@@ -119,61 +124,62 @@ pub(crate) fn without_runs(text: &str) -> String {
     shorter
 }
 
-/// Parses up to the next comma or the bracket `close`, which stays in `rest`. If `close` is `None`, parses all of
-/// `rest`.
-fn parts<'a>(rest: &mut &'a str, close: Option<char>, depth: usize) -> Vec<TextPart<'a>> {
-    let mut parts = Vec::new();
-    let ends = |c: char| close.is_some_and(|close| c == close || c == ',');
-    while let Some(at) = rest.find(|c| c == '"' || ends(c) || depth < DEEPEST && "([{".contains(c)) {
-        let (before, from) = rest.split_at(at);
-        let mark = char::from(from.as_bytes()[0]);
-        let name = if "({".contains(mark) { type_name(before, mark) } else { "" };
-        parts.extend(
-            Some(&before[..before.len() - name.len()]).filter(|text| !text.is_empty()).map(TextPart::Text),
-        );
-        if ends(mark) {
-            *rest = from;
-            return parts;
-        }
-        if mark == '"' {
-            // Starting as escaped skips the opening quote.
-            let mut is_escaped = true;
-            let is_end = |c: char| {
-                let was_escaped = std::mem::replace(&mut is_escaped, false);
-                is_escaped = c == '\\' && !was_escaped;
-                c == '"' && !was_escaped
-            };
-            let end = from.find(is_end).map_or(from.len(), |end| end + 1);
-            parts.push(TextPart::Quoted(&from[..end]));
-            *rest = &from[end..];
-            continue;
-        }
-        *rest = &from[1..];
-        parts.push(group(rest, name.trim_end(), mark, depth));
-    }
-    parts.extend(Some(std::mem::take(rest)).filter(|text| !text.is_empty()).map(TextPart::Text));
-    parts
+fn parse(mut text: &str) -> Vec<TextPart<'_>> {
+    parse_item(&mut text, None, 0)
 }
 
-/// Reads the items of a group and its closing bracket.
-fn group<'a>(rest: &mut &'a str, name: &'a str, open: char, depth: usize) -> TextPart<'a> {
+/// Parses up to the next comma or the bracket `close`, which stays in `rest`. Without `close`, parses all of `rest`.
+fn parse_item<'a>(rest: &mut &'a str, close: Option<char>, depth: usize) -> Vec<TextPart<'a>> {
+    let mut parts = Vec::new();
+    let ends_item = |c: char| close.is_some_and(|close| c == close || c == ',');
+    let opens_group = |c: char| depth < MAX_DEPTH && "([{".contains(c);
+    loop {
+        let at = rest.find(|c| c == '"' || ends_item(c) || opens_group(c)).unwrap_or(rest.len());
+        let (before, from_mark) = rest.split_at(at);
+        let mark = from_mark.chars().next();
+        let name = if let Some(open @ ('(' | '{')) = mark { type_name(before, open) } else { "" };
+        if before.len() > name.len() {
+            parts.push(TextPart::Text(&before[..before.len() - name.len()]));
+        }
+        *rest = from_mark;
+        match mark {
+            Some('"') => parts.push(parse_string(rest)),
+            Some(open) if opens_group(open) => parts.push(parse_group(rest, name.trim_end(), open, depth)),
+            _ => return parts,
+        }
+    }
+}
+
+/// Parses from an opening quote to the closing one, or to the end of `rest`.
+fn parse_string<'a>(rest: &mut &'a str) -> TextPart<'a> {
+    let mut end = 1;
+    while let Some(&byte) = rest.as_bytes().get(end)
+        && byte != b'"'
+    {
+        end += if byte == b'\\' { 2 } else { 1 };
+    }
+    let (string, after) = rest.split_at(rest.len().min(end + 1));
+    *rest = after;
+    TextPart::Quoted(string)
+}
+
+/// Parses from an opening bracket to the closing one. `Some` around a group is dropped.
+fn parse_group<'a>(rest: &mut &'a str, name: &'a str, open: char, depth: usize) -> TextPart<'a> {
     let mut items = Vec::new();
     loop {
-        *rest = rest.trim_start();
-        items.extend(Some(parts(rest, Some(closing(open)), depth + 1)).filter(|item| !item.is_empty()));
-        let has_more = rest.starts_with(',');
-        *rest = rest.get(1..).unwrap_or_default();
-        if !has_more {
+        // Skip the bracket or the comma.
+        *rest = rest[1..].trim_start();
+        items.push(parse_item(rest, Some(closing(open)), depth + 1));
+        if !rest.starts_with(',') {
             break;
         }
     }
-    let group = BracketGroup { name, open, items };
-    match &group.items[..] {
-        [item] if name == "Some" && matches!(item[..], [TextPart::Group(_)]) => {
-            group.items.into_iter().flatten().next().expect("it has one part")
-        }
-        _ => TextPart::Group(group),
+    *rest = rest.get(1..).unwrap_or_default();
+    items.retain(|item| !item.is_empty());
+    if name == "Some" && items.len() == 1 && matches!(items[0][..], [TextPart::Group(_)]) {
+        return items.remove(0).remove(0);
     }
+    TextPart::Group(BracketGroup { name, open, items })
 }
 
 fn closing(open: char) -> char {
@@ -214,59 +220,76 @@ enum ValueForm {
 }
 
 impl ValueStyle {
-    const WHOLE: Self = Self { depth: DEEPEST, form: ValueForm::Debug };
+    const WHOLE: Self = Self { depth: MAX_DEPTH, form: ValueForm::Debug };
 
-    fn part(self, part: &TextPart<'_>, rival: Option<&TextPart<'_>>, level: usize) -> String {
+    /// Renders a part that is inside of `level` brackets. Items that are the same in the `rival` become `…`.
+    fn render(self, part: &TextPart<'_>, rival: Option<&TextPart<'_>>, level: usize) -> String {
         match part {
-            TextPart::Text(text) => words(&without_runs(text)),
-            TextPart::Quoted(text) => without_middle(&without_runs(text), STRING + 1),
-            TextPart::Group(group) => self.group(group, rival.and_then(TextPart::group), level),
+            TextPart::Text(text) => shorten_words(&without_runs(text)),
+            TextPart::Quoted(text) => without_middle(&without_runs(text), MAX_STRING_CHARS + 1),
+            TextPart::Group(group) => self.render_group(group, rival.and_then(TextPart::group), level),
         }
     }
 
-    fn group(self, group: &BracketGroup<'_>, rival: Option<&BracketGroup<'_>>, level: usize) -> String {
+    fn render_group(
+        self,
+        group: &BracketGroup<'_>,
+        rival: Option<&BracketGroup<'_>>,
+        level: usize,
+    ) -> String {
         let BracketGroup { name, open, items } = group;
         if let Some(bytes) = self.bytes(group) {
-            return cut(&without_runs(&text::preview(&bytes)), STRING);
+            return cut(&without_runs(&text::preview(&bytes)), MAX_STRING_CHARS);
         }
         if let Some(duration) = duration(group) {
             return text::span(duration);
         }
         let is_record = *open == '{' && !name.is_empty();
+        let is_nameless_record = *open == '{' && name.is_empty();
+        let is_debug = self.form == ValueForm::Debug;
         // A wrapper around one item, such as `Some(1)`, is shown as that item.
-        let is_transparent = items.len() == 1
-            && (*name == "Some" || self.form != ValueForm::Debug && *open == '{' && name.is_empty());
-        let below = level + usize::from(!is_transparent);
-        let item = |(index, item): (usize, &Vec<TextPart<'_>>)| {
-            let other = rival.and_then(|rival| rival.items.get(index));
-            if below > self.depth && !is_small(group) || other == Some(item) {
-                return "…".to_owned();
+        let is_wrapper = items.len() == 1 && (*name == "Some" || (is_nameless_record && !is_debug));
+        let inner_level = level + usize::from(!is_wrapper);
+        let mut shown = Vec::new();
+        for (index, item) in items.iter().enumerate() {
+            let rival_item = rival.and_then(|rival| rival.items.get(index));
+            if (inner_level > self.depth && !is_small(group)) || rival_item == Some(item) {
+                shown.push("…".to_owned());
+                continue;
             }
-            let part = |(index, part)| self.part(part, other.and_then(|other| other.get(index)), below);
-            let text: String = item.iter().enumerate().map(part).collect();
-            if self.form == ValueForm::BarePayload && *open == '{' && name.is_empty() {
-                return bare(&text).to_owned();
-            }
-            if is_record { text.trim_end().replacen(": ", " ", 1) } else { text.trim_end().to_owned() }
-        };
-        let mut shown: Vec<String> = items.iter().enumerate().map(item).collect();
+            let render =
+                |(index, part)| self.render(part, rival_item.and_then(|parts| parts.get(index)), inner_level);
+            let text: String = item.iter().enumerate().map(render).collect();
+            shown.push(if self.form == ValueForm::BarePayload && is_nameless_record {
+                without_field_name(&text).to_owned()
+            } else if is_record {
+                text.trim_end().replacen(": ", " ", 1)
+            } else {
+                text.trim_end().to_owned()
+            });
+        }
         shown.dedup_by(|one, other| one == other && one == "…");
-        let is_long = shown.len() > ITEMS && shown.iter().map(String::len).sum::<usize>() > STRING / 2;
+        let is_long =
+            shown.len() > MAX_ITEMS && shown.iter().map(String::len).sum::<usize>() > MAX_STRING_CHARS / 2;
         // A long list, set or map keeps its first two and last three items. Tuples and structs stay whole.
-        if *open != '(' && !is_record && is_long && (*open == '[' || self.form == ValueForm::Debug) {
+        if is_long && (*open == '[' || (is_nameless_record && is_debug)) {
             let left_out = shown.len() - 5;
             shown.splice(2..2 + left_out, [format!("… {left_out} more")]);
         }
         let shown = shown.join(", ");
-        match () {
-            () if is_transparent => shown,
-            // The name of the field says enough.
-            () if is_record && level > 0 && self.form == ValueForm::Debug => format!("({shown})"),
-            () if is_record => format!("{name} ({shown})"),
-            () => format!("{name}{open}{shown}{}", closing(*open)),
+        if is_wrapper {
+            shown
+        } else if !is_record {
+            format!("{name}{open}{shown}{}", closing(*open))
+        } else if level > 0 && is_debug {
+            // The name of the enclosing field says enough.
+            format!("({shown})")
+        } else {
+            format!("{name} ({shown})")
         }
     }
 
+    /// Returns the content of a payload's long list, if it looks like a byte string.
     fn bytes(self, group: &BracketGroup<'_>) -> Option<Vec<u8>> {
         if self.form == ValueForm::Debug || group.items.len() <= 12 {
             return None;
@@ -301,7 +324,7 @@ fn duration(group: &BracketGroup<'_>) -> Option<Duration> {
 }
 
 /// Returns a field without its name, if the value speaks for itself.
-fn bare(field: &str) -> &str {
+fn without_field_name(field: &str) -> &str {
     let is_bare = |(name, value): &(&str, &str)| {
         name.starts_with(char::is_lowercase) && value.starts_with(['"', '#', '{'])
     };
@@ -309,7 +332,7 @@ fn bare(field: &str) -> &str {
 }
 
 /// Replaces the long numbers of a text, and `None`.
-fn words(text: &str) -> String {
+fn shorten_words(text: &str) -> String {
     let (mut shorter, mut rest) = (String::new(), text);
     while let Some(start) = rest.find(|c: char| c.is_ascii_alphanumeric()) {
         let (before, from) = rest.split_at(start);

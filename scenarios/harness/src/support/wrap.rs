@@ -3,8 +3,7 @@
 /// The number of columns that a line may have, unless it holds a command, a path or quoted text.
 pub(crate) const WIDTH: usize = 100;
 
-/// The additional indentation of a continued line.
-const HANG: usize = 4;
+const HANGING_INDENT: usize = 4;
 
 /// Indents each line of a text without colours, and wraps it at `WIDTH`. The result has no final line break.
 ///
@@ -46,16 +45,17 @@ fn wrapped_at(text: &str, indent: usize, may_split: fn(&str) -> bool) -> String 
         while let Some(at) = break_point(rest, WIDTH.saturating_sub(margin), may_split) {
             lines.push(format!("{:margin$}{}", "", rest[..at].trim_end()));
             rest = rest[at..].trim_start();
-            margin = indent + HANG;
+            margin = indent + HANGING_INDENT;
         }
         lines.push(format!("{:margin$}{rest}", ""));
     }
     lines.join("\n")
 }
 
-/// Returns the offset of the space at which to break a line, or `None` if it fits or has no such space.
+/// Returns the offset of the space at which to break a line, or `None` if it fits or has no such space. That is the last
+/// one within `room` that ends a clause, or else a word. Spaces in quotes do not count, and no clause ends in a list.
 fn break_point(line: &str, room: usize, may_split: fn(&str) -> bool) -> Option<usize> {
-    line.chars().nth(room)?;
+    let _first_excess_character = line.chars().nth(room)?;
     let splits_clause = may_split(line.split("; ").next().unwrap_or(line));
     let mut quote = None;
     let mut open_lists = 0_usize;

@@ -14,13 +14,14 @@ use crate::run::mode::RunAttempt;
 use crate::story::context::SeedAndSchedule;
 use crate::support::{from_bytes, os};
 
-/// How often, in real time, a blocked receiver wakes up to run its periodic callback.
+/// How often, in real time, a blocked receiver calls `while_waiting`.
 const INTERVAL: Duration = Duration::from_millis(100);
 
+/// The parts of a `RunRequest` in which the branches of one snapshot may differ.
 #[derive(Serialize, Deserialize)]
 pub(super) struct BranchRequest {
     #[serde(rename = "course")]
-    pub(super) random: SeedAndSchedule,
+    pub(super) own_seed: SeedAndSchedule,
     pub(super) overrides: Overrides,
     pub(super) loops: Vec<EndlessLoop>,
 }
@@ -56,22 +57,22 @@ impl BranchChannel {
         _ = self.0.get_mut().write_all(line.as_bytes());
     }
 
-    /// Waits for a message, and calls `chore` from time to time. Returns `None` if the other end is closed.
-    pub(super) fn receive<T: DeserializeOwned>(&mut self, chore: &dyn Fn()) -> Option<T> {
+    /// Waits for a message, and calls `while_waiting` from time to time. Returns `None` if the other end is closed.
+    pub(super) fn receive<T: DeserializeOwned>(&mut self, while_waiting: &dyn Fn()) -> Option<T> {
         let mut line = Vec::new();
         while self.0.read_until(b'\n', &mut line).is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
-            chore();
+            while_waiting();
         }
         from_bytes(&line).ok()
     }
 
-    pub(super) fn answer(&mut self, chore: &dyn Fn()) -> BranchReply {
-        self.receive(chore).unwrap_or(BranchReply::Failed)
+    pub(super) fn await_reply(&mut self, while_waiting: &dyn Fn()) -> BranchReply {
+        self.receive(while_waiting).unwrap_or(BranchReply::Failed)
     }
 
-    pub(super) fn ask(&mut self, request: &BranchRequest, chore: &dyn Fn()) -> BranchReply {
+    pub(super) fn ask(&mut self, request: &BranchRequest, while_waiting: &dyn Fn()) -> BranchReply {
         self.send(request);
-        self.answer(chore)
+        self.await_reply(while_waiting)
     }
 
     /// Closes the channel, also if forks have inherited it.

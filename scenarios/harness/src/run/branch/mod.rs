@@ -13,7 +13,6 @@ mod channel;
 mod world;
 
 use std::collections::BTreeMap;
-use std::io;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -32,7 +31,7 @@ const MAX_SNAPSHOTS: usize = 4;
 pub(crate) struct BootSnapshots(BTreeMap<String, SnapshotSlot>);
 
 struct SnapshotSlot {
-    /// The result of the function `key` for all requests that can use this snapshot.
+    /// The `sharing_key` of all requests that can use this snapshot.
     key: String,
     /// `None` after a branch has failed. Further requests with this key then run from time 0.
     snapshot: Option<BootSnapshot>,
@@ -45,11 +44,12 @@ struct BootSnapshot {
     held_time: Duration,
 }
 
-/// Returns a key that is equal for requests that can share a boot snapshot, or `None` if this request must run from
-/// time 0.
-fn key(story: &Story, request: &RunRequest) -> Option<String> {
+/// Returns a key that is equal for requests that can share a boot snapshot, or `None` if this one can use none.
+fn sharing_key(story: &Story, request: &RunRequest) -> Option<String> {
     let has_output = [&request.trace, &request.decisions, &request.cores].iter().any(|path| path.is_some());
-    story.starts.filter(|_| request.may_branch && !has_output && !request.shows_logs)?;
+    if story.starts.is_none() || !request.may_branch || has_output || request.shows_logs {
+        return None;
+    }
     let shared = SeedAndSchedule::shared(story, request);
     // Runs without overrides share a snapshot across seeds. Those with overrides share one only within a seed.
     let is_plain = request.overrides.is_empty();
@@ -62,28 +62,13 @@ fn key(story: &Story, request: &RunRequest) -> Option<String> {
 impl BootSnapshots {
     /// Runs a request as a branch. Returns `None` if it must run from time 0.
     pub(crate) fn run(&mut self, story: &Story, request: &RunRequest) -> Option<RunAttempt> {
-        let key = key(story, request)?;
-        let known = self.0.remove(&request.story).filter(|slot| slot.key == key);
+        let key = sharing_key(story, request)?;
+        let slot = self.0.remove(&request.story).filter(|slot| slot.key == key);
         if self.0.len() == MAX_SNAPSHOTS {
             return None;
         }
-        let branch = BranchRequest {
-            random: SeedAndSchedule::of(story, request),
-            overrides: request.overrides.clone(),
-            loops: request.loops.clone(),
-        };
-        let is_known = known.is_some();
-        let mut snapshot = known.and_then(|slot| slot.snapshot);
-        let mut answer =
-            snapshot.as_mut().map_or(BranchReply::Failed, |snapshot| snapshot.channel.ask(&branch, &|| ()));
-        // Boot a new snapshot if this key is new, or if the request changes a decision from before the old snapshot.
-        if !is_known || matches!(answer, BranchReply::Unfit) {
-            drop(snapshot);
-            snapshot = BootSnapshot::start(story, request, branch).ok();
-            answer =
-                snapshot.as_mut().map_or(BranchReply::Failed, |snapshot| snapshot.channel.answer(&|| ()));
-        }
-        let (BranchReply::Done { attempt, retry_with, held_time }, Some(mut snapshot)) = (answer, snapshot)
+        let Some((mut snapshot, BranchReply::Done { attempt, retry_with, held_time })) =
+            ask_or_boot(slot, story, request)
         else {
             self.0.insert(request.story.clone(), SnapshotSlot { key, snapshot: None });
             return None;
@@ -94,7 +79,8 @@ impl BootSnapshots {
             self.0.insert(request.story.clone(), SnapshotSlot { key, snapshot: Some(snapshot) });
         }
         // If an executable's endless loop has ended the run, repeat it with that loop known.
-        retry_with.map_or(Some(*attempt), |loops| self.run(story, &RunRequest { loops, ..request.clone() }))
+        let Some(loops) = retry_with else { return Some(*attempt) };
+        self.run(story, &RunRequest { loops, ..request.clone() })
     }
 
     /// Returns the total CPU time used by the suspended processes in all retained snapshots.
@@ -103,14 +89,31 @@ impl BootSnapshots {
     }
 }
 
-impl BootSnapshot {
-    fn start(story: &Story, request: &RunRequest, branch: BranchRequest) -> io::Result<Self> {
-        let [channel, other_end] = BranchChannel::pair()?;
-        let (story, request) = (story.clone(), request.clone());
-        let run = move || world::run(&story, &request, branch, other_end);
-        let thread = std::thread::Builder::new().name("runner".into()).spawn(run)?;
-        Ok(Self { channel, thread: Some(thread), held_time: Duration::ZERO })
+/// Sends a request to the slot's snapshot. Boots a new one on a thread if there is no slot, or if the request changes a
+/// decision from before the old snapshot. Returns the snapshot that has replied.
+fn ask_or_boot(
+    slot: Option<SnapshotSlot>,
+    story: &Story,
+    request: &RunRequest,
+) -> Option<(BootSnapshot, BranchReply)> {
+    let branch = BranchRequest {
+        own_seed: SeedAndSchedule::of(story, request),
+        overrides: request.overrides.clone(),
+        loops: request.loops.clone(),
+    };
+    if let Some(slot) = slot {
+        let mut snapshot = slot.snapshot?;
+        let reply = snapshot.channel.ask(&branch, &|| ());
+        if !matches!(reply, BranchReply::Unfit) {
+            return Some((snapshot, reply));
+        }
     }
+    let [mut channel, other_end] = BranchChannel::pair().ok()?;
+    let (story, request) = (story.clone(), request.clone());
+    let run = move || world::run(&story, &request, branch, other_end);
+    let thread = std::thread::Builder::new().name("runner".into()).spawn(run).ok()?;
+    let reply = channel.await_reply(&|| ());
+    Some((BootSnapshot { channel, thread: Some(thread), held_time: Duration::ZERO }, reply))
 }
 
 impl Drop for BootSnapshot {

@@ -1,4 +1,7 @@
 //! Compares the files that a finding has recorded with those that are on the host now.
+//!
+//! A `Query` is one question to the host, such as for a file's content or an environment variable. A finding's
+//! `Manifest` has the `Answer` that each query got then, and `Query::ask` gets the answer now.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -9,8 +12,7 @@ use super::store::{Manifest, has_hash, machine};
 use crate::support::inputs::hash_text;
 use crate::support::printable;
 
-/// The most paths that a message names.
-const MAX_NAMED: usize = 8;
+const MAX_LISTED: usize = 8;
 
 #[derive(Default)]
 pub(crate) struct InputChanges {
@@ -36,19 +38,18 @@ pub(crate) fn listed(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Optio
     let names =
         paths.into_iter().map(|path| printable(&path.as_ref().to_string_lossy()).replace('\n', "\\n"));
     let mut names: Vec<_> = names.filter(|name| seen.insert(name.clone())).collect();
-    if names.len() > MAX_NAMED {
-        names[MAX_NAMED] = format!("and {} more", names.len() - MAX_NAMED);
-        names.truncate(MAX_NAMED + 1);
+    if names.len() > MAX_LISTED {
+        names[MAX_LISTED] = format!("and {} more", names.len() - MAX_LISTED);
+        names.truncate(MAX_LISTED + 1);
     }
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-/// Lists the host files that a story's runs have read and that satisfy `is_meant`.
-pub(crate) fn read_here(story: &str, is_meant: impl Fn(&Noted) -> bool) -> Option<String> {
-    let all = inputs::noted(super::key(story)).into_iter();
-    let read =
-        all.filter(|(query, noted)| matches!(query.kind, Kind::Content | Kind::Names) && is_meant(noted));
-    listed(read.map(|(query, _)| query.path()))
+/// Lists the host files that a story's runs have read and that satisfy `is_wanted`.
+pub(crate) fn files_read_from_host(story: &str, is_wanted: impl Fn(&Noted) -> bool) -> Option<String> {
+    let mut reads = inputs::noted(super::journal_key(story));
+    reads.retain(|query, noted| matches!(query.kind, Kind::Content | Kind::Names) && is_wanted(noted));
+    listed(reads.keys().map(Query::path))
 }
 
 /// Returns whether a query reads an environment variable that configures a story. `PATH`, `HOME`
@@ -59,7 +60,7 @@ fn is_setting(query: &Query) -> bool {
 
 /// Returns a hash of the environment variables that these loaded stories use, if they use any.
 pub(crate) fn hash_of_variables(stories: &[String]) -> Option<String> {
-    let noted = stories.iter().flat_map(|story| inputs::noted(super::key(story)));
+    let noted = stories.iter().flat_map(|story| inputs::noted(super::journal_key(story)));
     let settings: Vec<_> = noted
         .filter(|(query, _)| is_setting(query))
         .map(|(query, noted)| (query.name, noted.answer))
@@ -73,7 +74,7 @@ pub(crate) fn hash_of_variables(stories: &[String]) -> Option<String> {
 
 impl Manifest {
     /// Returns a note if the host's CPU model or kernel differs from that of the recording.
-    pub(crate) fn other_machine(&self) -> Option<String> {
+    pub(crate) fn machine_difference(&self) -> Option<String> {
         let here = machine();
         (self.machine != here)
             .then(|| printable(&format!("it was recorded on {}; this is {here}", self.machine)))
@@ -83,47 +84,48 @@ impl Manifest {
 impl InputChanges {
     pub(crate) fn since(manifest: &Manifest) -> Self {
         let mut changes = Self::default();
-        let of_files =
-            manifest.answers.iter().filter(|(query, _)| !matches!(query.kind, Kind::Variable | Kind::Value));
-        for (query, then) in of_files {
-            changes.compare(query, then);
+        for (query, then) in &manifest.answers {
+            if !matches!(query.kind, Kind::Variable | Kind::Value) {
+                changes.compare_file(query, then);
+            } else if is_setting(query) && query.ask() != *then {
+                changes.variables.push(query.name.clone());
+            }
         }
-        let variables =
-            manifest.answers.iter().filter(|(query, then)| is_setting(query) && query.ask() != **then);
-        changes.variables = variables.map(|(query, _)| query.name.clone()).collect();
         // Ignore the folders that contain the recording, since saving it may have changed them.
         changes.others.retain(|path| !manifest.path().starts_with(path));
         changes
     }
 
-    fn compare(&mut self, query: &Query, then: &Answer) {
+    fn compare_file(&mut self, query: &Query, then: &Answer) {
         let path = query.path();
-        // `ask` puts the query to the host now. For a file's content, it returns only the metadata.
-        match (then, &query.ask()) {
+        // For a file's content, `ask` returns only the metadata.
+        let (set, has_changed) = match (then, &query.ask()) {
             (Answer::Stored { hash, size }, Answer::Metadata(now)) => {
-                self.edited.extend((now.size != *size || !has_hash(&path, hash)).then_some(path));
+                (&mut self.edited, now.size != *size || !has_hash(&path, hash))
             }
-            (Answer::Stored { .. }, _) => _ = self.missing.insert(path),
+            (Answer::Stored { .. }, _) => (&mut self.missing, true),
             (Answer::Metadata(then), Answer::Metadata(now)) => {
-                self.others.extend((then.mode != now.mode || then.size != now.size).then_some(path));
+                (&mut self.others, then.mode != now.mode || then.size != now.size)
             }
             (Answer::Names(then), Answer::Names(now)) => {
                 let [then, now] = [then, now].map(BTreeSet::from_iter);
-                self.others.extend(then.symmetric_difference(&now).map(|name| path.join(name)));
+                return self.others.extend(then.symmetric_difference(&now).map(|name| path.join(name)));
             }
             // The recorded run could not open the file, so there is no content to compare.
-            (Answer::Errno(_), _) if query.kind == Kind::Content => {}
-            (then, now) => self.others.extend((then != now).then_some(path)),
+            (Answer::Errno(_), _) if query.kind == Kind::Content => return,
+            (then, now) => (&mut self.others, then != now),
+        };
+        if has_changed {
+            set.insert(path);
         }
     }
 
-    /// Returns the edited files that are the user's own.
-    pub(crate) fn own(&self) -> impl Iterator<Item = &PathBuf> {
+    pub(crate) fn edited_by_user(&self) -> impl Iterator<Item = &PathBuf> {
         self.edited.iter().filter(|path| !is_installed(path))
     }
 
     /// Lists the changed paths, beginning with the user's own edited files.
     pub(crate) fn describe(&self) -> Option<String> {
-        listed(self.own().chain(&self.edited).chain(&self.missing).chain(&self.others))
+        listed(self.edited_by_user().chain(&self.edited).chain(&self.missing).chain(&self.others))
     }
 }

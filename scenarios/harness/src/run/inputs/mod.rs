@@ -1,12 +1,11 @@
-//! Records the files and other inputs that a story file's runs take from the host, so that its findings replay
-//! elsewhere.
+//! Records the files and other inputs that a story file's runs take from the host, so that findings replay elsewhere.
 //!
 //! ```text
 //! command, workers, forks ──► journal ──► save ──► stormglass-inputs/ ──► replay_with ──► command, workers, forks
 //! ```
-//! The *journal* is a temporary file that lists what the runs have read. A *recording* is a saved copy of these inputs,
-//! and its *manifest* lists them. A command has one journal and replays at most one recording. It passes both to its
-//! workers, where [`stormglass_sim::inputs`] uses them.
+//! The *journal* is a temporary file that lists each `Query` of the runs, such as for a file's content, with the host's
+//! `Answer`. A *recording* is a saved copy of these inputs, and its *manifest* lists them. A command has one journal and
+//! replays at most one recording. It passes both to its workers, where [`stormglass_sim::inputs`] uses them.
 
 pub(crate) mod changes;
 mod store;
@@ -28,13 +27,11 @@ pub(crate) use self::trust::TrustedStories;
 use crate::support::claims::{FileRole, claim};
 use crate::support::{os, print_note, printable};
 
-/// The environment variable that gives a worker the path of the journal.
+/// The environment variables that give a worker the paths of the journal and of the manifest to replay.
 const JOURNAL: &str = "STORMGLASS_WORKER_JOURNAL";
-/// The environment variable that gives a worker the manifest path of the recording to replay.
 const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
 
-/// The environment variable that gives a worker the path of the only story file that may run
-/// commands on the host. If it is empty, no story may.
+/// The environment variable with the path of the only story file that may run commands on the host; empty for none.
 const TRUSTED: &str = "STORMGLASS_WORKER_TRUSTED";
 
 /// The prefix of the names that [`mark_variable`] records.
@@ -50,11 +47,9 @@ struct InputState {
     /// The latest copy of each file, which later findings share.
     copies: BTreeMap<Query, CopiedFile>,
     trust: TrustedStories,
-    /// Whether workers must enforce `trust` themselves, because they load a recorded story that
-    /// this process has not checked.
-    is_unchecked: bool,
-    /// The environment variables for which the user has already been warned that their values are
-    /// recorded.
+    /// Whether workers must enforce `trust`, because they load a recorded story that this process has not checked.
+    workers_check_trust: bool,
+    /// The environment variables about whose recording the user has been warned.
     announced: BTreeSet<String>,
 }
 
@@ -80,8 +75,7 @@ impl InputState {
         Ok(())
     }
 
-    /// Warns, once per variable, that the recorded inputs contain the values of environment
-    /// variables, which may be secret.
+    /// Warns, once for each environment variable, that its value is recorded, since it may be secret.
     fn announce_variables(&mut self, answers: &BTreeMap<Query, Answer>) {
         let names = answers.iter().filter_map(|(query, answer)| match (query.kind, answer) {
             // PATH is not worth a notice, because every story that names a program reads it.
@@ -107,8 +101,7 @@ impl InputState {
     }
 }
 
-/// Returns the name of a story file in the journal.
-pub(crate) fn key(story: &str) -> &str {
+pub(crate) fn journal_key(story: &str) -> &str {
     story.trim_start_matches("./")
 }
 
@@ -119,7 +112,7 @@ pub(crate) fn read_for(story: &str) {
         // Runs need no journal. `save` reports that it is missing.
         _ = state.start(None);
     }
-    inputs::read_for(Some(key(story)));
+    inputs::read_for(Some(journal_key(story)));
 }
 
 /// Makes the command and its later workers use a recording. `unpacked` is kept until [`end`].
@@ -129,14 +122,13 @@ pub(crate) fn replay_with(manifest: Manifest, unpacked: Option<TempDir>) -> io::
     state.start(Some(manifest))
 }
 
-/// Calls `work`, making any workers that it starts read their inputs from a recording. These reads
-/// are not added to the command's own journal.
+/// Calls `work`, whose workers read their inputs from a recording, and note them in a journal of their own.
 pub(crate) fn with_recorded<T>(manifest: Manifest, work: impl FnOnce() -> T) -> io::Result<T> {
     let trust = state().trust.clone();
     let recorded = InputState {
         journal: Some(tempfile::tempfile()?),
         trust,
-        is_unchecked: true,
+        workers_check_trust: true,
         replayed: Some(manifest),
         ..InputState::default()
     };
@@ -151,25 +143,21 @@ pub fn is_of_bundle() -> bool {
     state().unpacked.is_some()
 }
 
-/// Sets which story may run commands on the host.
 pub(crate) fn set_trust(trust: TrustedStories) {
     state().trust = trust;
 }
 
-/// Returns whether the story file with this text, in this folder, may run commands on the host,
-/// outside the simulation.
+/// Returns whether the story file with this text, in this folder, may run commands outside of the simulation.
 pub fn may_run_on_host(text: &[u8], folder: &Path) -> bool {
     state().trust.covers(text, folder)
 }
 
-/// Records that the inputs contain the value of the environment variable `name`, so that the user
-/// is warned before sharing them.
+/// Records that the inputs contain the value of an environment variable, so that the user is warned about it.
 pub fn mark_variable(name: &str) {
     _ = inputs::remember(&format!("{VARIABLE_MARK}{name}"), || Ok("its value is recorded".to_owned()));
 }
 
-/// Registers the files that define the loaded stories as inputs. Fails if an output of this command
-/// would overwrite one of them.
+/// Registers the files that define the loaded stories as inputs. Fails if an output would overwrite one of them.
 pub(crate) fn claim_definition() -> Result<(), String> {
     inputs::kept_paths().iter().try_for_each(|path| {
         claim(path, FileRole::Input).map_err(|error| printable(&format!("{}: {error}", path.display())))
@@ -185,15 +173,16 @@ pub fn end() {
 /// Gives a worker the journal, the recording and, if it must check that itself, the trusted story.
 pub(crate) fn pass_to(worker: &mut Command) {
     let state = state();
-    worker.envs(state.journal.as_ref().and_then(|journal| Some((JOURNAL, os::shared_path(journal).ok()?))));
-    worker.envs(state.replayed.as_ref().map(|manifest| (MANIFEST, manifest.path())));
-    let trusted = match &state.trust {
-        TrustedStories::Any => None,
-        TrustedStories::Local(story) => Some(story.as_path()),
-        TrustedStories::Nothing => Some(Path::new("")),
-    };
-    if state.is_unchecked {
-        worker.envs(trusted.map(|story| (TRUSTED, story)));
+    if let Some(Ok(path)) = state.journal.as_ref().map(os::shared_path) {
+        worker.env(JOURNAL, path);
+    }
+    if let Some(manifest) = &state.replayed {
+        worker.env(MANIFEST, manifest.path());
+    }
+    match &state.trust {
+        TrustedStories::Local(story) if state.workers_check_trust => _ = worker.env(TRUSTED, story),
+        TrustedStories::Nothing if state.workers_check_trust => _ = worker.env(TRUSTED, ""),
+        _ => {}
     }
 }
 
@@ -212,21 +201,25 @@ pub(crate) fn join() -> io::Result<()> {
 
 /// Stores what the runs of a story have read so far. Returns the hash of the manifest.
 pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
-    let (mut state, mut answers) = (state(), BTreeMap::new());
-    state.journal.as_ref().ok_or_else(|| io::Error::other("no temporary file can be created; set TMPDIR"))?;
+    let mut state = state();
+    if state.journal.is_none() {
+        return Err(io::Error::other("no temporary file can be created; set TMPDIR"));
+    }
     if inputs::has_gaps() {
         return Err(io::Error::other("a temporary file could not be written; free some space or set TMPDIR"));
     }
     store.create()?;
+    // A run that replays a recording has read from that, so the new recording begins as its copy.
+    let mut answers = BTreeMap::new();
     if let Some(replayed) = &state.replayed {
         answers.clone_from(&replayed.answers);
         if replayed.store != *store {
             for content in replayed.contents() {
-                store.add_file(&File::open(replayed.store.path(content.hash))?)?;
+                store.add(&File::open(replayed.store.path(content.hash))?)?;
             }
         }
     }
-    for (query, noted) in inputs::noted(key(story)) {
+    for (query, noted) in inputs::noted(journal_key(story)) {
         // For a file that was read, the journal has only the metadata, so its content is copied now.
         let answer = match noted.answer {
             Answer::Metadata(version) if query.kind == Kind::Content => state.copy(store, &query, version),

@@ -16,8 +16,7 @@ use crate::support::{from_bytes, os};
 /// The name of a store, which lies next to its findings.
 pub const FOLDER: &str = "stormglass-inputs";
 
-/// The format of manifests.
-const FORMAT: u32 = 1;
+const MANIFEST_FORMAT: u32 = 1;
 
 /// The maximum sizes of a recorded file and of a manifest, in bytes.
 const MAX_FILE: u64 = 2 << 30;
@@ -122,7 +121,7 @@ impl InputStore {
     }
 
     /// Stores `content` unless an intact copy exists, and returns its hash. Other processes may do so concurrently.
-    fn add(&self, mut content: impl Read + Seek) -> io::Result<String> {
+    pub(super) fn add(&self, mut content: impl Read + Seek) -> io::Result<String> {
         let hash = hash_of(&mut content)?;
         if !has_hash(&self.path(&hash), &hash) {
             // Only the owner can read a temporary file.
@@ -134,35 +133,30 @@ impl InputStore {
         Ok(hash)
     }
 
-    pub(super) fn add_file(&self, file: &File) -> io::Result<String> {
-        self.add(file)
-    }
-
-    /// Copies a host file into the store. `version` is its metadata when the run read it. Fails if
-    /// the file has changed since then and no copy was kept.
+    /// Copies a host file into the store. Fails if it no longer has the metadata with which the run read it, `version`.
     pub(super) fn add_version(&self, query: &Query, version: Metadata) -> io::Result<Answer> {
         if version.size > MAX_FILE {
             return Err(io::Error::other(format!("it has more than {} GiB", MAX_FILE >> 30)));
         }
         let is_unchanged = || version.is_file() && query.ask() == Answer::Metadata(version);
         // Check before and after copying, since the file may change meanwhile.
-        let hash = is_unchanged().then(|| self.add_file(&File::open(query.path())?)).transpose()?;
-        let hash = match hash {
-            Some(hash) if is_unchanged() => hash,
-            _ => {
-                let kept = inputs::kept(query).filter(|bytes| bytes.len() as u64 == version.size);
-                let kept = kept.ok_or_else(|| io::Error::other("it has changed since the run"))?;
-                self.add(Cursor::new(kept))?
+        if is_unchanged() {
+            let hash = self.add(&File::open(query.path())?)?;
+            if is_unchanged() {
+                return Ok(Answer::Stored { hash, size: version.size });
             }
-        };
-        Ok(Answer::Stored { hash, size: version.size })
+        }
+        // The files that define a story are also kept in memory.
+        let kept = inputs::kept(query).filter(|bytes| bytes.len() as u64 == version.size);
+        let kept = kept.ok_or_else(|| io::Error::other("it has changed since the run"))?;
+        Ok(Answer::Stored { hash: self.add(Cursor::new(kept))?, size: version.size })
     }
 
     pub(super) fn add_manifest(&self, answers: BTreeMap<Query, Answer>) -> io::Result<String> {
         let inputs =
             answers.into_iter().map(|(Query { name, kind }, answer)| StoredInput { name, kind, answer });
         let stored = ManifestFile {
-            format: FORMAT,
+            format: MANIFEST_FORMAT,
             machine: machine(),
             architecture: Some(ARCH.to_owned()),
             inputs: inputs.collect(),
@@ -194,28 +188,25 @@ impl Manifest {
 
     pub(super) fn read(path: &Path) -> io::Result<Manifest> {
         if fs::metadata(path)?.len() > MAX_MANIFEST {
-            return Err(io::Error::other(format!(
-                "the list of its inputs has more than {} MiB",
-                MAX_MANIFEST >> 20
-            )));
+            let mib = MAX_MANIFEST >> 20;
+            return Err(io::Error::other(format!("the list of its inputs has more than {mib} MiB")));
         }
         let bytes = fs::read(path)?;
         let ManifestHeader { format } = from_bytes(&bytes)?;
-        if format != FORMAT {
+        if format != MANIFEST_FORMAT {
             return Err(io::Error::other(format!(
-                "its inputs have format {format}, this version reads format {FORMAT}"
+                "its inputs have format {format}, this version reads format {MANIFEST_FORMAT}"
             )));
         }
         let ManifestFile { machine, architecture, inputs, .. } = from_bytes(&bytes)?;
+        let answers =
+            inputs.into_iter().map(|StoredInput { name, kind, answer }| (Query { name, kind }, answer));
         let manifest = Manifest {
             store: InputStore(path.parent().unwrap_or(path).to_owned()),
             hash: path.file_name().unwrap_or_default().display().to_string(),
             machine,
             architecture: architecture.unwrap_or_else(|| "x86_64".to_owned()),
-            answers: inputs
-                .into_iter()
-                .map(|StoredInput { name, kind, answer }| (Query { name, kind }, answer))
-                .collect(),
+            answers: answers.collect(),
         };
         if let Some(content) = manifest.contents().find(|content| !is_hash(content.hash)) {
             return Err(io::Error::other(format!("the path {} leads outside of its inputs", content.hash)));

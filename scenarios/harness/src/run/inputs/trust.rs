@@ -22,9 +22,9 @@ impl TrustedStories {
         let [Ok(folder), Ok(story), Ok(current)] = paths.map(Path::canonicalize) else {
             return Self::Nothing;
         };
-        let is_own =
-            !story.starts_with(&folder) || current.starts_with(&folder) && story.starts_with(&current);
-        if is_own { Self::Local(story) } else { Self::Nothing }
+        let is_next_to_finding = story.starts_with(&folder);
+        let user_works_there = current.starts_with(&folder) && story.starts_with(&current);
+        if is_next_to_finding && !user_works_there { Self::Nothing } else { Self::Local(story) }
     }
 
     pub(super) fn covers(&self, text: &[u8], folder: &Path) -> bool {

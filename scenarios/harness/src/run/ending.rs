@@ -1,0 +1,245 @@
+//! Turns a world that has ended into a [`RunResult`]: reads what the simulator has measured, runs the story's final
+//! checks, and lets `outcome/verdict/` decide.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use stormglass_checker::{CollectByInsert, export};
+use stormglass_sim::{Finding, FindingKind, Outcome, Schedule, Sim};
+
+use super::costs::CpuCosts;
+use super::{
+    CompletedRun, ExecutionMode, RunAttempt, RunRequest, backtrace, branch, exercised, limits, panic_message,
+    trace_end, waits,
+};
+use crate::faults::log::LoggedFault;
+use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
+use crate::outcome::{Failure, PhaseCosts, RunResult, StoryKind, Verdict, Violation};
+use crate::story::Story;
+use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
+use crate::story::context::{RunContext, SeedAndSchedule};
+use crate::support::{counted, nanos};
+
+const MAX_LISTED_FAULTS: usize = 12;
+
+/// A run whose story has returned or was stopped.
+pub(super) struct EndedRun<'a> {
+    pub(super) story: &'a Story,
+    pub(super) request: &'a RunRequest,
+    pub(super) context: &'a RunContext,
+    /// The seed with which the world has booted, if it shares its start with other seeds.
+    pub(super) shared_seed: Option<u64>,
+    /// What the simulator has returned. It has a `value` if the story has returned. Its `findings` are
+    /// failures, such as panics and broken invariants.
+    pub(super) world: Outcome<()>,
+}
+
+impl EndedRun<'_> {
+    /// Drops the simulator, checks the run, and builds its result.
+    pub(super) fn conclude(mut self, sim: Sim, mode: &ExecutionMode) -> CompletedRun {
+        let Self { story, request, context, .. } = self;
+        let evidence = &context.evidence;
+
+        // Read all that the result needs from the simulator.
+        let excused_panics = context.describe_excused_panics(sim.excused_panics());
+        let is_stalled = evidence.ended_by() == Some(Verdict::Liveness);
+        let executables = sim.executables();
+        evidence.note_executed(&executables.usage);
+        let activity = sim.activity();
+        let costs = PhaseCosts::new(sim.phase_costs());
+        let file_system = sim.file_system_relied_on();
+        let story_kind = story.profile().of_run(!executables.usage.is_empty());
+        let reached_limit =
+            limits::take_violation(story_kind, &executables, self.world.events, &mut self.world.findings);
+        // If the run hangs, add what each task waits for to its failure and its trace.
+        waits::add(&sim, &mut self.world, is_stalled, request.captures_stacks || request.trace.is_some());
+        drop(sim);
+        if let Some((verdict, violation)) = reached_limit
+            && evidence.ended_by().is_none()
+        {
+            evidence.note_ending(verdict, violation);
+        }
+
+        // Decide the verdict.
+        let (failures, mut collected) = self.check(request.traces_history && story_kind.has_code_in_worker());
+        collected.facts.ended_at = self.world.now;
+        let extent = self.extent();
+        let exercised = exercised::of(context, &collected.facts, &activity);
+        let mut conclusion = verdict::conclude(RunRecord {
+            extent,
+            evidence: std::mem::take(&mut collected.facts),
+            activity,
+            failures,
+            rules: request.rules.clone(),
+            inconclusive: collected.inconclusive.take(),
+        });
+
+        // Say what the run has tested. These maps count runs, so that a campaign can add them up.
+        let once = |text: String| (text, 1);
+        let tested = &mut conclusion.tested;
+        tested.exercised = exercised;
+        tested.exits.extend(excused_panics.into_iter().map(once));
+        tested.absent = executables.absent.into_iter().map(|absent| once(absent.feature)).collect_by_insert();
+        tested.file_systems.extend(file_system.map(|model| once(model.name().to_owned())));
+        tested.notes.extend(executables.throttled.iter().map(|node| once(limits::throttle_note(node))));
+        tested.shared_starts.extend(self.shared_seed.map(|seed| seed.to_string()));
+        for script in &context.faults.log().scripts {
+            tested.strategies.extend(script.strategies.iter().cloned().map(once));
+        }
+
+        let history = collected.history.take();
+        let dispute = collected.dispute.take();
+        let mut outcome = RunResult { profile: story_kind, costs, ..self.result(collected, conclusion) };
+        context.clear();
+        if backtrace::is_captured(story, request) {
+            backtrace::append(&mut outcome, &self.world.findings);
+        }
+        trace_end::finish(request, &mut outcome, self.world.trace.as_mut(), dispute, history);
+        let attempt =
+            RunAttempt { costs: CpuCosts::of(&executables.usage), ..RunAttempt::new(outcome, mode) };
+        CompletedRun { attempt, trace: self.world.trace, endless_loop: executables.endless_loop }
+    }
+
+    /// Returns all failures and the other evidence. With `exports_history`, that includes the file for `--history`.
+    fn check(&self, exports_history: bool) -> (Vec<Failure>, CollectedEvidence) {
+        let evidence = &self.context.evidence;
+        let find_failures = || all_failures(evidence, &self.world.findings);
+        if !exports_history {
+            return (find_failures(), evidence.take_collected());
+        }
+        let mut failures = Vec::new();
+        let checked = export::capture(|| failures = find_failures());
+        let mut collected = evidence.take_collected();
+        // A cluster test may have kept a file of its own. Otherwise use the history that the final checks have seen.
+        if let Some(checked) = checked
+            && (collected.history.is_none() || (collected.prefers_violated_history && checked.is_violated))
+        {
+            collected.history = Some(trace_end::history_file(checked));
+        }
+        (failures, collected)
+    }
+
+    fn extent(&self) -> RunExtent {
+        // An exhaustive search stops a run whose order of events it has already seen.
+        let is_search = self.request.schedule == Schedule::Asynchronous;
+        match self.world.value {
+            Some(()) if self.context.evidence.ended_by().is_none() => RunExtent::Complete,
+            None if is_search || self.request.until_ns.is_some() => RunExtent::CutOff,
+            _ => RunExtent::Aborted,
+        }
+    }
+
+    /// Combines the conclusion with the run's settings, faults and counts.
+    fn result(&self, mut collected: CollectedEvidence, conclusion: Conclusion) -> RunResult {
+        let Self { story, request, context, world, .. } = self;
+        let Conclusion { verdict, failures, gaps, inconclusive, mut tested } = conclusion;
+        if verdict.is_failure() {
+            tested.exercised.fail();
+        }
+        let drawn = context.conditions.all();
+        let conditions = drawn.iter().map(|it| (it.dimension().name().into(), it.name().into())).collect();
+        for name in request.rules.settings.pinned.keys() {
+            let is_condition = drawn.iter().any(|condition| condition.dimension().setting() == *name);
+            if !is_condition && !context.settings().contains_key(name) {
+                let note = format!("--setting had no effect, since the story drew no setting `{name}`");
+                tested.notes.insert(note, 1);
+            }
+        }
+        let mut fault_log = context.faults.take_log();
+        fault_log.close(world.now);
+        let weather = take_weather(&mut collected, &fault_log.entries);
+        let longest_faults_ns = fault_log.longest_faults_ns();
+        let mut faults = Vec::new();
+        if story.profile() == StoryKind::StoryFile || request.lists_faults {
+            faults.extend(fault_log.entries.iter().flat_map(|entry| entry.parts.clone()));
+        }
+        // The result of a passing run omits the steps and scripts that would replay its faults.
+        if verdict == Verdict::Holds {
+            fault_log = Default::default();
+        }
+        for (name, counts) in &world.properties {
+            *collected.seen.entry(name.clone()).or_default() += counts.held;
+        }
+        let SeedAndSchedule { seed, schedule } = context.setup.random.get();
+        let settings = context.settings();
+        let settings = settings.iter().map(|(name, drawn)| (name.clone(), drawn.value().to_owned()));
+        RunResult {
+            story: story.name().into(),
+            seed,
+            lineage: request.lineage(),
+            bug: request.bug.clone(),
+            schedule,
+            has_explicit_schedule: schedule != story.schedule_of(seed),
+            rules: request.rules.clone(),
+            profile: story.profile(),
+            verdict,
+            failures,
+            gaps,
+            clues: collected.clues,
+            disputed_value: None,
+            inconclusive,
+            // The world notices the cut-off only at its next event, which is later.
+            at_ns: nanos(world.now).min(request.until_ns.unwrap_or(u64::MAX)),
+            digest: Some(world.digest),
+            events: world.events,
+            costs: PhaseCosts::default(),
+            role_counts: context.setup.role_counts.clone(),
+            seen: collected.seen,
+            tested,
+            faults,
+            longest_faults_ns,
+            steps: fault_log.entries.into_iter().filter_map(|entry| entry.applied).collect(),
+            scripts: fault_log.scripts,
+            weather,
+            converged_ns: context.clients.longest_wait().map(nanos),
+            settings: settings.collect_by_insert(),
+            conditions,
+            file: None,
+            examination: collected.examination,
+        }
+    }
+}
+
+/// Describes the injected faults and the lies of Byzantine nodes, for `RunResult::weather`.
+fn take_weather(collected: &mut CollectedEvidence, faults: &[LoggedFault]) -> Vec<String> {
+    let mut lines = std::mem::take(&mut collected.weather);
+    let (earlier, latest) = faults.split_at(faults.len().saturating_sub(MAX_LISTED_FAULTS));
+    if !earlier.is_empty() {
+        lines.push(counted(earlier.len() as u64, "earlier fault"));
+    }
+    lines.extend(latest.iter().map(ToString::to_string));
+    let (listed_lies, lie_count) = std::mem::take(&mut collected.lies);
+    let unlisted = lie_count - listed_lies.len();
+    lines.extend(listed_lies);
+    if unlisted > 0 {
+        lines.push(format!("{unlisted} more lies"));
+    }
+    lines
+}
+
+/// Collects the failures that the story and the simulator have reported, and runs the final checks.
+fn all_failures(evidence: &RunEvidence, findings: &[Finding]) -> Vec<Failure> {
+    let ended_by = evidence.ended_by();
+    // A story that ends its run leaves a finding in the world, which repeats what the story reported.
+    let has_reported = ended_by.is_some() || evidence.is_inconclusive();
+    let is_duplicate = |kind| has_reported && matches!(kind, FindingKind::Claim | FindingKind::Invariant);
+    let of_world: Vec<_> =
+        findings.iter().filter(|finding| !is_duplicate(finding.kind)).map(verdict::failure_of).collect();
+    let ended_by = of_world.iter().map(|failure| failure.verdict).chain(ended_by).max();
+    let (mut found, final_checks) = evidence.take_failures();
+    found.extend(of_world);
+    // Skip the final checks if the world has only served as a snapshot, or if the run could not be carried out.
+    if !branch::is_abandoned() && ended_by != Some(Verdict::Broken) {
+        // A safety violation has ended the run early, so only further safety violations are reliable.
+        let is_reliable =
+            |failure: &Failure| ended_by != Some(Verdict::Safety) || failure.verdict == Verdict::Safety;
+        found.extend(final_checks.into_iter().flat_map(run_final_check).filter(is_reliable));
+    }
+    found
+}
+
+fn run_final_check(check: FinalCheck) -> Vec<Failure> {
+    catch_unwind(AssertUnwindSafe(check)).unwrap_or_else(|panic| {
+        let violation = Violation::new("harness", "the check of the history ends", panic_message(&*panic));
+        vec![Failure::new(Verdict::Broken, violation)]
+    })
+}
