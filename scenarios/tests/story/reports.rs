@@ -82,3 +82,18 @@ fn a_stall_names_the_users_error_and_no_task_of_the_harness() {
     let text = ran.has(FAILED, &["get keeps failing: server 1 failed: a block is torn"]).text;
     assert!(!text.contains("spawned at") && !text.contains("something outside"), "{text}");
 }
+
+#[story(edition = 2, from = 1, seeds = 1, native = true, shrink = "1ms")]
+#[ignore = "part of another test"]
+async fn logins_fail(stage: Stage) {
+    let cluster = stage.cluster().deadline(2 * SECOND).nodes("n", 1, |_| std::future::pending::<()>());
+    let connect = async |_| Err::<(), _>("too many clients".into());
+    cluster.run_with(Workload::kv(), connect, async |(), _| Ok(None)).await;
+}
+
+#[test]
+fn an_error_of_connect_is_the_programs() {
+    let folder = tempfile::tempdir().unwrap();
+    run(folder.path(), &["--ignored", "logins_fail"])
+        .has(FAILED, &["get keeps failing: server 1 accepted no connection: too many clients"]);
+}

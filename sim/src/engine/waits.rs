@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::panic::Location;
 use std::time::Duration;
 
 use super::backtrace::{Frame, frames};
@@ -29,6 +30,23 @@ pub struct Waiting {
     pub text: String,
     /// Whether it says why others may wait in vain: a node has ended with an error, or an address is wrong.
     pub is_obstacle: bool,
+    /// Where the waiting task was spawned, if `text` says so.
+    #[doc(hidden)]
+    pub site: Option<&'static Location<'static>>,
+    /// Where the task that it waits for was spawned.
+    #[doc(hidden)]
+    pub awaited_site: Option<&'static Location<'static>>,
+    /// Whether it waits for a timer, a task or something unknown, and in no function of the program.
+    #[doc(hidden)]
+    pub is_idle: bool,
+}
+
+impl Waiting {
+    /// Removes this place of a spawn from the text.
+    #[doc(hidden)]
+    pub fn omit_site(&mut self, site: &Location<'_>) {
+        self.text = self.text.replace(&spawned_at(site), "");
+    }
 }
 
 /// A thread that waits.
@@ -97,8 +115,14 @@ impl WorldState {
 
     /// Returns what is missing still, and was asked for lately or in the second half of the run.
     fn obstacles(&self) -> Vec<Waiting> {
-        let obstacle =
-            |node, text| Waiting { node: self.node_name(node).to_owned(), text, is_obstacle: true };
+        let obstacle = |node, text| Waiting {
+            node: self.node_name(node).to_owned(),
+            text,
+            is_obstacle: true,
+            site: None,
+            awaited_site: None,
+            is_idle: false,
+        };
         let errors = self.nodes.iter().enumerate();
         let errors =
             errors.filter_map(|(index, node)| Some(obstacle(NodeId::at(index), lifecycle::error_of(node)?)));
@@ -171,17 +195,25 @@ pub(crate) fn all(context: &ThreadContext, stacks: &[Stack], running: Option<Tas
         if stack.is_some_and(is_unused) && world.sockets(task.node).is_empty() {
             continue;
         }
+        let mut site = None;
         let who = match (stack.and_then(|stack| stack.name.as_deref()), task.site) {
             (_, None) => "the test itself".to_owned(),
             (Some(name), _) if name != "task" => {
                 format!("thread '{name}' of node '{}'", world.node_name(task.node))
             }
             (None, _) if stack.is_some() => format!("a thread of node '{}'", world.node_name(task.node)),
-            _ => describe(&world, &task),
+            _ => {
+                site = task.site;
+                describe(&world, &task)
+            }
         };
         let mut wait = what(&world, context, task.wait);
+        let mut is_idle = place.is_none() && matches!(task.wait, Wait::Nothing | Wait::Sleep | Wait::Join(_));
         match (task.wait, stack.and_then(|stack| primitive(&stack.backtrace))) {
-            (Wait::Futex | Wait::Nothing, Some(primitive)) => wait = primitive.to_owned(),
+            (Wait::Futex | Wait::Nothing, Some(primitive)) => {
+                wait = primitive.to_owned();
+                is_idle = false;
+            }
             (Wait::Events, _) => wait.push_str(&world.sockets(task.node)),
             _ => {}
         }
@@ -193,7 +225,12 @@ pub(crate) fn all(context: &ThreadContext, stacks: &[Stack], running: Option<Tas
             1 => text.push_str("; 1 spawned task of its tokio runtime waits"),
             tasks => text.push_str(&format!("; {tasks} spawned tasks of its tokio runtime wait")),
         }
-        all.push(Waiting { node: world.node_name(task.node).to_owned(), text, is_obstacle: false });
+        let awaited_site = match task.wait {
+            Wait::Join(key) => exec.info(key).and_then(|awaited| awaited.site),
+            _ => None,
+        };
+        let node = world.node_name(task.node).to_owned();
+        all.push(Waiting { node, text, is_obstacle: false, site, awaited_site, is_idle });
     }
     all
 }
@@ -254,9 +291,12 @@ impl Frame<'_> {
     }
 }
 
+fn spawned_at(site: &Location<'_>) -> String {
+    format!(" (spawned at {})", super::place::place(site))
+}
+
 pub(super) fn describe(world: &WorldState, task: &TaskInfo) -> String {
-    let site =
-        task.site.map_or_else(String::new, |site| format!(" (spawned at {})", super::place::place(site)));
+    let site = task.site.map_or_else(String::new, spawned_at);
     format!("task {} of node '{}'{site}", task.serial, world.node_name(task.node))
 }
 

@@ -62,7 +62,7 @@ impl Test {
             clients: nodes.clone(),
             servers: nodes,
             kinds: generator.borrow().kinds(),
-            is_read_only: false,
+            ..ProbeScope::default()
         };
         availability.borrow_mut().begin_recovered(world.now());
         let rng = &RefCell::new(SmallRng(0));

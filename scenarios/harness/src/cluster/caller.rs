@@ -19,12 +19,8 @@ use crate::support::span;
 /// The extra time that a task gets to report a timeout. If it does not, it counts as blocked.
 const GRACE: Duration = Duration::from_millis(1);
 
-/// The error of a call into an embedded library whose process has ended. It is the only `OpError::Other` of a call
-/// that does not come from the user.
-pub(super) const DIED_IN_CALL: &str = "the process has died during the call";
-
-pub(super) type UserCall<C, Op, Reply> =
-    Box<dyn Fn(&mut C, Op) -> LocalBoxFuture<'_, Result<Reply, OpError>>>;
+type Connect<C> = Box<dyn Fn(u64) -> LocalBoxFuture<'static, Result<C, CallError>>>;
+type UserCall<C, Op, Reply> = Box<dyn Fn(&mut C, Op) -> LocalBoxFuture<'_, Result<Reply, CallError>>>;
 
 /// A function of the user's that acts on the server with the given number.
 pub(super) type OnServer<T> = Rc<dyn Fn(u64) -> LocalBoxFuture<'static, Result<T, OpError>>>;
@@ -38,12 +34,64 @@ pub(super) fn on_server<T>(function: impl AsyncFn(u64) -> Result<T, OpError> + '
 }
 
 pub(super) struct UserFunctions<C, Op, Reply> {
-    pub(super) connect: OnServer<C>,
-    pub(super) call: UserCall<C, Op, Reply>,
+    connect: Connect<C>,
+    call: UserCall<C, Op, Reply>,
     /// Whether a connection is used again after an error.
-    pub(super) keeps_sessions: bool,
+    keeps_sessions: bool,
     /// The number of connections that all clients have tried to open.
-    pub(super) sessions: Cell<u64>,
+    sessions: Cell<u64>,
+}
+
+impl<C: 'static, Op: 'static, Reply: 'static> UserFunctions<C, Op, Reply> {
+    pub(super) fn new<E: Into<CallError>>(
+        connect: impl AsyncFn(u64) -> Result<C, E> + 'static,
+        call: impl AsyncFn(&mut C, Op) -> Result<Reply, E> + 'static,
+        keeps_sessions: bool,
+    ) -> Self {
+        let (connect, call) = (Rc::new(connect), Rc::new(call));
+        UserFunctions {
+            connect: Box::new(move |server| {
+                let connect = connect.clone();
+                Box::pin(async move { connect(server).await.map_err(E::into) })
+            }),
+            call: Box::new(move |connection, op| {
+                let call = call.clone();
+                Box::pin(async move { call(connection, op).await.map_err(E::into) })
+            }),
+            keeps_sessions,
+            sessions: Cell::new(0),
+        }
+    }
+}
+
+/// Why a function of the user's has no result.
+pub(super) enum CallError {
+    /// It has returned this error.
+    Returned(OpError),
+    /// It could not run to its end, and the harness says why.
+    Prevented(&'static str),
+}
+
+impl From<OpError> for CallError {
+    fn from(error: OpError) -> Self {
+        Self::Returned(error)
+    }
+}
+
+impl CallError {
+    pub(super) fn into_op_error(self) -> OpError {
+        match self {
+            Self::Returned(error) => error,
+            Self::Prevented(why) => why.into(),
+        }
+    }
+
+    fn source(&self) -> ErrorSource {
+        match self {
+            Self::Returned(OpError::Other(_)) => ErrorSource::Program,
+            _ => ErrorSource::Simulator,
+        }
+    }
 }
 
 /// Why a request has no reply.
@@ -70,13 +118,10 @@ struct ClientSession<C> {
 
 impl NoReply {
     /// Describes why a call has failed. If `error` is `None`, the call has timed out after `limit`.
-    pub(super) fn new(error: Option<OpError>, limit: Duration) -> NoReply {
-        let source = match &error {
-            Some(OpError::Other(why)) if why != DIED_IN_CALL => ErrorSource::Program,
-            _ => ErrorSource::Simulator,
-        };
+    fn new(error: Option<CallError>, limit: Duration) -> NoReply {
+        let source = error.as_ref().map_or(ErrorSource::Simulator, CallError::source);
         let unknown = |what| NoReply { ending: OpEnding::Unknown, what, source };
-        match error {
+        match error.map(CallError::into_op_error) {
             Some(OpError::Refused) => {
                 NoReply { ending: OpEnding::Failed, what: "refused the operation".into(), source }
             }
@@ -117,13 +162,14 @@ impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
 
     async fn connect(&mut self, server: u64, limit: Duration) -> Result<C, NoReply> {
         let connected = self.worker.within(limit, (self.functions.connect)(server)).await;
-        connected.unwrap_or_else(|| Err("timed out".into())).map_err(|error| {
-            let why = if let OpError::Other(why) = error { format!(": {why}") } else { String::new() };
-            NoReply {
-                ending: OpEnding::Failed,
-                what: format!("accepted no connection{why}"),
-                source: ErrorSource::Simulator,
-            }
+        connected.unwrap_or(Err(CallError::Prevented("timed out"))).map_err(|error| {
+            let source = error.source();
+            let why = if let OpError::Other(why) = error.into_op_error() {
+                format!(": {why}")
+            } else {
+                String::new()
+            };
+            NoReply { ending: OpEnding::Failed, what: format!("accepted no connection{why}"), source }
         })
     }
 }
@@ -143,7 +189,7 @@ impl CallTask {
         limit: Duration,
     ) -> Result<T, String> {
         let result = self.within(limit, function(server)).await.ok_or(None).and_then(|it| it.map_err(Some));
-        result.map_err(|error| NoReply::new(error, limit).what)
+        result.map_err(|error| NoReply::new(error.map(CallError::from), limit).what)
     }
 
     /// Runs `work` on the task. Returns `None` after the time `limit`.

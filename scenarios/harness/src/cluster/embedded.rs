@@ -16,6 +16,7 @@ use stormglass_sim::{NodeId, World};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
+use super::caller::{CallError, UserFunctions};
 use super::library::{CallQueue, Library, LibraryCall};
 use super::{Change, Cluster, ConnectionMode, Membership, OpError, Remote, Workload};
 use crate::weather::Kind;
@@ -203,9 +204,8 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         let has_peers = self.stage.world().all_nodes().count() > 1;
         let connections = if has_peers { ConnectionMode::Stateless } else { ConnectionMode::LoneLibrary };
         let weather = self.effective_weather(has_peers);
-        let cluster =
-            Cluster { connections, weather, keeps_sessions: false, pending_call, ..self.with_access(Remote) };
-        cluster.run_with(workload, connect, call).await;
+        let cluster = Cluster { connections, weather, pending_call, ..self.with_access(Remote) };
+        super::run::run(cluster, workload, UserFunctions::new(connect, call, false)).await;
     }
 
     /// Adds graceful restarts if the test has a `close`, and removes network faults if there is only one node.
@@ -280,7 +280,8 @@ impl<H: Send + Sync + 'static> Embedded<H> {
     ) -> impl AsyncFn(u64, A) -> Result<T, OpError> + 'static {
         let function = Arc::new(function);
         async move |server, argument| {
-            self.call(&self.connect(server)?, function.clone(), argument, false).await
+            let link = self.connect(server).map_err(CallError::into_op_error)?;
+            self.call(&link, function.clone(), argument, false).await.map_err(CallError::into_op_error)
         }
     }
 
@@ -289,12 +290,11 @@ impl<H: Send + Sync + 'static> Embedded<H> {
         links.find(|link| link.inbox.operations.load(Relaxed) > 0).map(|link| link.node)
     }
 
-    fn connect(&self, server: u64) -> Result<LibraryLink<H>, OpError> {
+    fn connect(&self, server: u64) -> Result<LibraryLink<H>, CallError> {
         let inbox = self.library.inboxes(|inboxes| inboxes.get(&server).cloned());
         let link = inbox.map(|inbox| LibraryLink { node: self.nodes[server as usize - 1], inbox });
-        Ok(link
-            .filter(|link| link.is_alive(self.stage.world()))
-            .ok_or("it is down, or `open` has not returned")?)
+        link.filter(|link| link.is_alive(self.stage.world()))
+            .ok_or(CallError::Prevented("it is down, or `open` has not returned"))
     }
 
     /// Runs `function` in the process. With `is_cancellable`, its future is dropped when this one is.
@@ -304,7 +304,7 @@ impl<H: Send + Sync + 'static> Embedded<H> {
         function: Arc<impl AsyncFn(&H, A) -> Result<T, OpError> + Send + Sync + 'static>,
         argument: A,
         is_cancellable: bool,
-    ) -> Result<T, OpError> {
+    ) -> Result<T, CallError> {
         let (world, node) = (self.stage.world(), link.node);
         let (called_at, (sender, mut reply)) = (world.now(), oneshot::channel());
         let (cancel, cancelled) = oneshot::channel::<()>();
@@ -317,13 +317,13 @@ impl<H: Send + Sync + 'static> Embedded<H> {
             }
         });
         if !link.is_alive(world) || link.inbox.jobs.send(job).is_err() {
-            return Err(OpError::Refused);
+            return Err(OpError::Refused.into());
         }
         let result = loop {
             match timeout(POLL, &mut reply).await {
                 Ok(result) => break result.unwrap_or(Err(OpError::Unknown)),
                 Err(_) if link.is_alive(world) => {}
-                Err(_) => return Err(super::caller::DIED_IN_CALL.into()),
+                Err(_) => return Err(CallError::Prevented("the process has died during the call")),
             }
         };
         match result {
@@ -338,6 +338,6 @@ impl<H: Send + Sync + 'static> Embedded<H> {
             }
             Err(_) => {}
         }
-        result
+        Ok(result?)
     }
 }

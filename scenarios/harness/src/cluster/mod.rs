@@ -32,7 +32,7 @@ use stormglass_sim::{IntoExit, NodeId};
 use self::administration::Administration;
 pub use self::administration::Change;
 pub use self::caller::OpError;
-use self::caller::{OnServer, UserCall, on_server};
+use self::caller::{OnServer, UserFunctions, on_server};
 pub use self::embedded::Embedded;
 use self::engine::{AdviceSyntax, DEADLINE, Pace, Strictness};
 pub use self::invariant::Invariant;
@@ -55,6 +55,9 @@ const RECOVERY: Duration = Duration::from_secs(1);
 
 /// The claim that is reported as violated if the test itself is set up wrongly.
 pub(crate) const VALID: &str = "the cluster test is valid";
+
+/// The file in which the user's servers are spawned. Reports omit the idle tasks that other files of the harness spawn.
+pub(crate) const FILE_OF_SERVERS: &str = file!();
 
 /// Marks a [`Cluster`] whose functions get the number of a server, and reach it over the network.
 #[derive(Debug)]
@@ -404,11 +407,7 @@ impl Cluster {
         connect: impl AsyncFn(u64) -> Result<C, OpError> + 'static,
         call: impl AsyncFn(&mut C, Op) -> Result<Reply, OpError> + 'static,
     ) {
-        let call = Rc::new(call);
-        let call: UserCall<C, Op, Reply> = Box::new(move |connection, op| {
-            let call = call.clone();
-            Box::pin(async move { call(connection, op).await })
-        });
-        run::run(self, workload, on_server(connect), call).await;
+        let functions = UserFunctions::new(connect, call, self.keeps_sessions);
+        run::run(self, workload, functions).await;
     }
 }

@@ -12,7 +12,7 @@ use futures::future::{LocalBoxFuture, join, join_all};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, activity, task};
 
-use super::caller::{CallTask, OnServer, UserCall, UserFunctions};
+use super::caller::{CallTask, OnServer, UserFunctions};
 use super::client::{ClientSetup, RustClient};
 use super::engine::{
     self, CatchUp, ClusterFrontEnd, Driver, FINAL_TIMEOUT, InvariantMonitor, OpMeter, OpSource, Pace,
@@ -42,8 +42,7 @@ const SUPERVISOR_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     cluster: Cluster,
     workload: Workload<Op, Reply>,
-    connect: OnServer<C>,
-    call: UserCall<C, Op, Reply>,
+    functions: UserFunctions<C, Op, Reply>,
 ) {
     // From edition 3 on, written values are long and unique, so that a report can follow them.
     let is_distinctive = cluster.stage.context().edition().has_strict_defaults;
@@ -60,12 +59,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
         stage: test.stage.clone(),
         meter: test.meter.clone(),
         workload,
-        functions: Rc::new(UserFunctions {
-            connect,
-            call,
-            keeps_sessions: cluster.keeps_sessions,
-            sessions: Cell::new(0),
-        }),
+        functions: Rc::new(functions),
         catch_up: CatchUp::default(),
         deadline: cluster.deadline,
         servers: test.reachable_servers.clone(),
@@ -93,6 +87,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
         };
         test.add_client(name, Box::pin(work), first_answer);
     }
+    test.has_large_values = shared.workload.generator.borrow().has_large_values();
     let asked = shared.clone();
     test.kinds = Box::new(move || asked.workload.generator.borrow().kinds());
     let checked = shared.clone();
@@ -180,6 +175,7 @@ struct ClusterTest {
     pending_call: Rc<dyn Fn() -> Option<NodeId>>,
     /// Whether an operation of the workload may wait for another.
     may_block: bool,
+    has_large_values: bool,
 }
 
 impl ClusterTest {
@@ -235,6 +231,7 @@ impl ClusterTest {
             kinds: Box::new(Vec::new),
             pending_call: cluster.pending_call.clone(),
             may_block: true,
+            has_large_values: false,
         })
     }
 
@@ -352,6 +349,7 @@ impl ClusterFrontEnd for ClusterTest {
             servers: servers.map(|(node, client)| Participant::new(&world.name(*node), client)).collect(),
             clients: clients.iter().map(|name| Participant::new(name, name)).collect(),
             kinds: (self.kinds)(),
+            has_large_values: self.has_large_values,
             is_read_only: false,
         }
     }

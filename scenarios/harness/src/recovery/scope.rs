@@ -12,6 +12,8 @@ pub struct ProbeScope {
     pub servers: Vec<Participant>,
     /// The operations besides plain reads and writes.
     pub kinds: Vec<OperationKind>,
+    /// Whether the workload may write large values.
+    pub has_large_values: bool,
     /// Whether nothing may be written.
     pub is_read_only: bool,
 }

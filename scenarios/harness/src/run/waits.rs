@@ -1,5 +1,8 @@
 //! Explains a run that hangs, by adding to its failure what each task and thread waits for.
 
+use std::panic::Location;
+use std::path::Path;
+
 use serde_json::json;
 use stormglass_sim::{FindingKind, Outcome, Sim, Waiting};
 
@@ -33,17 +36,19 @@ pub(crate) fn add<T>(sim: &Sim, ran: &mut Outcome<T>, is_stalled: bool, places: 
 
 /// Omits a task of the harness, unless it runs the user's code. In that case only the place of its spawn is omitted.
 fn of_user(mut wait: Waiting) -> Option<Waiting> {
-    // The simulator provides only a sentence, which a test of the reports pins.
-    let this_file = file!().replace('\\', "/");
-    let spawn = format!(" (spawned at {}", this_file.trim_end_matches("run/waits.rs"));
-    let Some((task, rest)) = wait.text.split_once(&spawn) else { return Some(wait) };
-    let (site, what) = rest.split_once(')')?;
-    let is_idle = [" waits for something outside", " waits for a timer", " waits for task "];
-    let is_own = !task.contains(" waits ") && !site.starts_with("cluster/mod.rs") && !what.contains(", in ");
-    if is_own && is_idle.iter().any(|idle| what.starts_with(idle)) {
+    let of_harness = |site: &&Location<'_>| {
+        Path::new(file!())
+            .ancestors()
+            .nth(2)
+            .is_some_and(|sources| Path::new(site.file()).starts_with(sources))
+    };
+    let own_site = wait.site.filter(of_harness);
+    if wait.is_idle && own_site.is_some_and(|site| site.file() != crate::cluster::FILE_OF_SERVERS) {
         return None;
     }
-    wait.text = format!("{task}{what}");
+    for site in own_site.into_iter().chain(wait.awaited_site.filter(of_harness)) {
+        wait.omit_site(site);
+    }
     Some(wait)
 }
 

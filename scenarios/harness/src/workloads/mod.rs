@@ -34,6 +34,11 @@ pub trait Generate<Op, Reply> {
         Vec::new()
     }
 
+    /// Returns whether some seeds write large values.
+    fn has_large_values(&self) -> bool {
+        false
+    }
+
     /// Notes that an operation has an unknown outcome, which makes the check of its key more expensive.
     fn note_unknown(&mut self) {}
 
@@ -82,6 +87,10 @@ impl<Drawn, Op, Reply> Generate<Op, Reply> for MappedGenerator<Drawn, Op> {
 
     fn kinds(&self) -> Vec<OperationKind> {
         self.generator.kinds()
+    }
+
+    fn has_large_values(&self) -> bool {
+        self.generator.has_large_values()
     }
 
     fn note_unknown(&mut self) {

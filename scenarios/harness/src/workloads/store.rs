@@ -309,6 +309,10 @@ impl Generate<StoreOp<u64>, ()> for StoreGenerator {
             .collect()
     }
 
+    fn has_large_values(&self) -> bool {
+        self.supported.contains(&Feature::LargeValues)
+    }
+
     fn note_unknown(&mut self) {
         for _ in 0..UNKNOWN_FACTOR {
             self.registers.unknown(0);

@@ -45,6 +45,10 @@ impl Workload {
         Some(Rc::new(Workload { driver: Driver::new(&run.phases), generator, own: RefCell::default() }))
     }
 
+    pub(super) fn has_large_values(&self) -> bool {
+        self.generator.borrow().has_large_values()
+    }
+
     /// Returns the kinds of operations besides plain reads and writes.
     pub(super) fn kinds(&self, run: &Run) -> Vec<OperationKind> {
         let own = run

@@ -55,7 +55,8 @@ impl ClusterFrontEnd for Started {
         let adapters =
             self.clients.iter().map(|client| client.member).filter(|member| member.adapter.is_some());
         let kinds = self.workload.iter().flat_map(|workload| workload.kinds(&self.run)).collect();
-        ProbeScope { kinds, ..directed::scope(&self.run, adapters, keep) }
+        let has_large_values = self.workload.iter().any(|workload| workload.has_large_values());
+        ProbeScope { kinds, has_large_values, ..directed::scope(&self.run, adapters, keep) }
     }
 
     fn has_final_phase(&self) -> bool {
