@@ -12,16 +12,26 @@ use super::{Ran, run};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-const VARIANTS: [&str; 7] =
-    ["every-fourth", "large-values", "wide-scans", "always-aborts", "slow-recovery", "quota", "size-limit"];
+const VARIANTS: [&str; 9] = [
+    "every-fourth",
+    "large-values",
+    "wide-scans",
+    "bursts",
+    "fragile",
+    "always-aborts",
+    "slow-recovery",
+    "quota",
+    "size-limit",
+];
 
-/// Tests a store outside of its two nodes. The first three variants stay broken after a restart; the others are
+/// Tests a store outside of its two nodes. The first five variants stay broken after a restart; the others are
 /// correct.
 async fn test(stage: Stage) {
     let world = stage.world();
     let nodes = ["n1", "n2"].map(|name| world.node(name, pending::<()>));
     let data = RefCell::new(BTreeMap::<String, String>::new());
     let (variant, requests) = (stage.bug().unwrap_or_default().to_owned(), Cell::new(0));
+    let (gets_in_a_row, since_restart) = (Cell::new(0), Cell::new(0));
     let cluster = stage
         .cluster()
         .servers("n", nodes)
@@ -34,8 +44,15 @@ async fn test(stage: Stage) {
         let is_large = matches!(&op, StoreOp::Put { value, .. } if value.len() > 100);
         let number = |key: &str| key[1..].parse::<u64>().unwrap();
         let is_wide = matches!(&op, StoreOp::Scan { from, to } if number(to) > number(from) + 1);
+        gets_in_a_row.update(|gets| if matches!(op, StoreOp::Get { .. }) { gets + 1 } else { 0 });
+        since_restart.update(|count| count + u64::from(restarted_at.is_some()));
+        assert!(
+            variant != "fragile" || restarted_at.is_none() || gets_in_a_row.get() < 250,
+            "only a sample has so many reads"
+        );
         let fails = match variant.as_str() {
-            "every-fourth" => restarted_at.is_some() && count % 4 == 0,
+            "bursts" => since_restart.get() % 240 < 160 && count % 2 == 0 && restarted_at.is_some(),
+            "every-fourth" | "fragile" => restarted_at.is_some() && count % 4 == 0,
             "large-values" => restarted_at.is_some() && is_large,
             "wide-scans" => restarted_at.is_some() && is_wide,
             "always-aborts" => world.stream("aborts").below(4) == 0,
@@ -78,14 +95,23 @@ fn fuzz(story: &str, variant: &str) -> Ran {
 
 #[test]
 fn errors_that_outlast_the_faults_prevent_a_pass() {
-    fuzz("binding", "every-fourth").has(3, &["of the time", "no worker"]);
+    fuzz("binding", "every-fourth").has(3, &["(0 % without faults), after: server 1 failed: no worker"]);
     fuzz("binding", "large-values").has(3, &["a write of", "no worker"]);
-    fuzz("binding", "wide-scans").has(3, &["a `scan` fails", "no worker"]);
+    fuzz("binding", "bursts").has(3, &["still fails", "no worker"]);
+    fuzz("binding", "wide-scans").has(3, &["a `scan` still fails", "no worker"]);
 }
 
 #[test]
 fn an_earlier_edition_only_warns() {
-    fuzz("earlier", "every-fourth").has(0, &["fails more often", "no worker"]);
+    for variant in ["every-fourth", "large-values"] {
+        fuzz("earlier", variant).has(0, &["fails more often", "no worker"]);
+    }
+}
+
+#[test]
+fn no_sample_can_fail_an_earlier_edition() {
+    fuzz("binding", "fragile").has(1, &["only a sample"]);
+    fuzz("earlier", "fragile").has(0, &[]);
 }
 
 #[test]

@@ -56,6 +56,8 @@ pub struct Baseline {
     pub(crate) has_failed: bool,
     /// The errors without faults of the classes of requests that had more errors in the first pass.
     pub(crate) load: Vec<LoadSample>,
+    /// Whether the pass only compares `load` for its warnings, and is not the run of the seed.
+    pub(crate) only_warns: bool,
 }
 
 impl Baseline {
@@ -119,6 +121,8 @@ pub enum RunPass {
 pub enum Experiment {
     /// Cuts a replica off, to see whether its state then differs.
     CutOff,
+    /// Tries the requests with large values or several keys.
+    LargeRequests,
     /// Counts the errors of ordinary requests.
     Load {
         /// The classes of which to take a sample.
@@ -135,6 +139,11 @@ impl RunPass {
     pub(crate) fn experiment(experiment: Experiment) -> Self {
         Self::Rehearsal { repeats: 0, operations: BTreeMap::new(), experiment: Some(experiment) }
     }
+
+    /// Returns whether the run only supplies facts for the result of another.
+    pub(crate) fn is_auxiliary(&self) -> bool {
+        matches!(self, Self::Rehearsal { .. } | Self::Second(Baseline { only_warns: true, .. }))
+    }
 }
 
 /// The observations of a rehearsal or a first pass, from which the worker decides whether a second pass is needed.
@@ -146,9 +155,10 @@ pub struct Examination {
     pub(crate) successes: BTreeMap<String, u64>,
     /// The samples of an [`Experiment`], or those with errors of a first pass.
     pub(crate) load: Vec<LoadSample>,
-    /// Whether the replicas have always agreed in the rehearsal, so that only [`Experiment::CutOff`] can show that they
-    /// need not.
-    pub(crate) needs_cut_off: bool,
+    /// Whether the edition of the test allows only a warning about `load`.
+    pub(crate) load_only_warns: bool,
+    /// The experiments that complete a rehearsal.
+    pub(crate) experiments: Vec<Experiment>,
     /// Whether the run sent a request to a different server than the adapter would have chosen.
     pub(crate) has_redirected: bool,
     /// Whether a fault struck while a setup client ran, so that the setup may be incomplete or done twice.

@@ -48,7 +48,7 @@ impl fmt::Display for RequestClass {
     }
 }
 
-/// The outcomes of requests of one class, which were sent one at a time while no fault was active.
+/// The outcomes of requests of one class, which were sent while no fault was active.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct LoadSample {
     pub(crate) class: RequestClass,
@@ -72,6 +72,14 @@ pub(crate) enum Confidence {
 }
 
 impl LoadSample {
+    pub(crate) fn new(class: RequestClass) -> Self {
+        Self { class, clients: 0, earlier: 0, requests: 0, failures: 0, errors: ErrorCounts::default() }
+    }
+
+    pub(crate) fn clear(&mut self) {
+        (self.requests, self.failures, self.errors) = Default::default();
+    }
+
     /// Returns whether more requests fail than in `before`. A correct system may refuse a share of them, and errors
     /// come in bursts, so the share of all errors, or of one kind, must also have doubled.
     pub(crate) fn is_worse_than(&self, before: &LoadSample, confidence: Confidence) -> bool {

@@ -299,7 +299,7 @@ impl MissingEvidence {
             Self::MoreErrors { requests, percent, percent_before } => text(
                 "requests fail no more often after the storm than without faults",
                 &format!(
-                    "a {requests} fails {percent_before} % of the time without faults, but still {percent} %"
+                    "a {requests} still fails {percent} % of the time ({percent_before} % without faults)"
                 ),
                 PARTIAL_OUTAGE,
             ),

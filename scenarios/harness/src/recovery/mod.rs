@@ -30,7 +30,7 @@ pub use self::outages::{Outage, PartialOutages};
 pub use self::probes::{Probe, ProbeOp, ProbeRounds, ProbeStep};
 pub use self::scope::{OpCategory, OperationKind, Participant, ProbeDepth, ProbeScope};
 pub use crate::outcome::RequestClass;
-use crate::outcome::{Baseline, Capability, Measurement, RequestKind, RoleCounts, WorkingShare};
+use crate::outcome::{Baseline, Capability, LoadSample, Measurement, RequestKind, RoleCounts, WorkingShare};
 
 /// The least time that a simulated system gets to work again after its recovery time.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -119,7 +119,7 @@ impl Availability {
     /// Notes that operations that begin from the time `from` on must work. Call it again after further faults.
     pub fn begin_recovered(&mut self, from: Duration) {
         self.recovered_from = Some(from);
-        self.load.relapsed.clear();
+        self.load.observed.iter_mut().filter(|it| it.class.is_small()).for_each(LoadSample::clear);
         let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
         for attempts in participants.chain(self.keys.values_mut()).chain([&mut self.writes]) {
             attempts.forget_recovery();
@@ -135,7 +135,6 @@ impl Availability {
 
     /// Adds an operation of a client.
     pub fn add_operation(&mut self, client: &str, operation: &Attempt) {
-        self.add_to_load(client, operation);
         self.count_request(Capability::Clients, client, operation);
         self.note_answer(client, operation);
         let DataAccess::Write(keys) = &operation.access else { return };

@@ -6,7 +6,8 @@
 //!      └─► rehearsal ── that does not work without faults either ► result of the first pass
 //!               └─► second pass, which waits for it ────────────► result
 //! ```
-//! The errors of ordinary load are compared in the same way, but with rehearsals that only take samples of it.
+//! The errors of ordinary load are compared in the same way, but with rehearsals that only take samples of it. Before
+//! edition 3 their second pass is a further run, which adds nothing but warnings to the result.
 //!
 //! A story file with several servers is rehearsed first, so that its first pass need not wait for servers that never
 //! answer. All these runs depend only on the test and the seed, so caching rehearsals changes no result.
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 use super::RunRequest;
 use crate::outcome::{
     Baseline, Confidence, Examination, Experiment, Failure, FailureSignature, LoadSample, RoleCounts,
-    RunPass, RunResult, Verdict,
+    RunOrigin, RunPass, RunResult, Verdict,
 };
 use crate::story::Story;
 use crate::weather::conditions::{Condition, Dimension};
@@ -105,28 +106,34 @@ impl RehearsalCache {
             let mut run = perform(request);
             if request.pass == RunPass::REHEARSAL {
                 self.remember(request, &run);
-                add_cut_off(request, &mut run, perform);
+                add_experiments(request, &mut run, perform);
             }
             return run;
         }
         let mut first = perform(&RunRequest { pass: RunPass::First, ..request.clone() });
         let mut examination = std::mem::take(&mut first.examination);
         let mut samples = std::mem::take(&mut examination.load);
-        // A second pass for the errors of the load could lose a failure of the first.
-        if first.failures.iter().any(|failure| !first.rules.knows(failure)) {
+        // A second pass for the errors of the load could lose a failure of the first, and no warning is shrunk.
+        let only_warns = examination.load_only_warns;
+        if first.failures.iter().any(|failure| !first.rules.knows(failure))
+            || only_warns && first.lineage != RunOrigin::Seed
+        {
             samples.clear();
         }
-        let load = self.load_in_doubt(request, &mut first, samples, perform);
+        let mut load = self.load_in_doubt(request, &mut first, samples, perform);
+        let warnings = match only_warns {
+            true => self.warnings_about_load(request, &mut first, std::mem::take(&mut load), perform),
+            false => Vec::new(),
+        };
+        let notes = warnings.into_iter().map(|warning| (warning, 1));
         let pass = match self.second_pass(request, &first, examination, perform) {
             Some(RunPass::Second(baseline)) => RunPass::Second(Baseline { load, ..baseline }),
             Some(pass) => pass,
-            None if load.is_empty() => return first,
-            None => {
-                let shared = rehearsal(request, &first.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
-                let baseline = self.rehearse(&shared, perform).baseline.unwrap_or_default();
-                // The probes of the first pass stand, so the second need not wait for any.
-                RunPass::Second(Baseline { measurements: Vec::new(), load, ..baseline })
+            None if load.is_empty() => {
+                first.tested.notes.extend(notes);
+                return first;
             }
+            None => RunPass::Second(self.baseline_for_load(request, &first, load, perform)),
         };
         if request.shows_logs {
             eprintln!("stormglass: the run starts again, and now waits for all that works without faults");
@@ -134,8 +141,44 @@ impl RehearsalCache {
         let has_baseline = pass != RunPass::Only;
         let mut second = perform(&RunRequest { pass, may_branch: false, ..request.clone() });
         second.tested.notes.extend((!has_baseline).then(|| (NO_BASELINE.to_owned(), 1)));
+        second.tested.notes.extend(notes);
         second.costs.add(&first.costs);
         RunResult { examination: Examination::default(), ..second }
+    }
+
+    /// Returns the baseline of a second pass that only compares the load. The probes of the first pass stand.
+    fn baseline_for_load(
+        &mut self,
+        request: &RunRequest,
+        first: &RunResult,
+        load: Vec<LoadSample>,
+        perform: PerformRun<'_>,
+    ) -> Baseline {
+        let shared = rehearsal(request, &first.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
+        let baseline = self.rehearse(&shared, perform).baseline.unwrap_or_default();
+        Baseline { measurements: Vec::new(), load, ..baseline }
+    }
+
+    /// Compares the load in a run of its own, which has no output files, and whose failures do not count.
+    fn warnings_about_load(
+        &mut self,
+        request: &RunRequest,
+        first: &mut RunResult,
+        load: Vec<LoadSample>,
+        perform: PerformRun<'_>,
+    ) -> Vec<String> {
+        if load.is_empty() {
+            return Vec::new();
+        }
+        let baseline = Baseline { only_warns: true, ..self.baseline_for_load(request, first, load, perform) };
+        let run = perform(&RunRequest {
+            schedule: request.schedule,
+            rules: request.rules.clone(),
+            role_counts: request.role_counts.clone(),
+            ..rehearsal(request, &first.settings, request.seed, RunPass::Second(baseline))
+        });
+        first.costs.add(&run.costs);
+        run.examination.warnings
     }
 
     /// Returns a sample without faults for each class of requests that seems to have more errors in the first pass.
@@ -239,20 +282,18 @@ impl RehearsalCache {
     }
 }
 
-/// Adds to a rehearsal what happens to the state of a replica that is cut off, if it needs to know that.
-fn add_cut_off(request: &RunRequest, rehearsal: &mut RunResult, perform: PerformRun<'_>) {
-    let Examination { needs_cut_off: true, obstacle: obstacle @ None, warnings, transcript, .. } =
-        &mut rehearsal.examination
-    else {
-        return;
-    };
-    if request.shows_logs {
-        eprintln!("stormglass: the rehearsal starts again, and now cuts off a replica");
+/// Adds to a rehearsal the findings of the experiments that it has asked for.
+fn add_experiments(request: &RunRequest, rehearsal: &mut RunResult, perform: PerformRun<'_>) {
+    let Examination { experiments, obstacle, warnings, transcript, .. } = &mut rehearsal.examination;
+    for experiment in std::mem::take(experiments) {
+        if request.shows_logs {
+            eprintln!("stormglass: the rehearsal starts again, for a step that could harm the system");
+        }
+        let found = perform(&RunRequest { pass: RunPass::experiment(experiment), ..request.clone() });
+        *obstacle = obstacle.take().or(found.examination.obstacle);
+        warnings.extend(found.examination.warnings);
+        transcript.extend(found.examination.transcript);
     }
-    let found = perform(&RunRequest { pass: RunPass::experiment(Experiment::CutOff), ..request.clone() });
-    *obstacle = found.examination.obstacle;
-    warnings.extend(found.examination.warnings);
-    transcript.extend(found.examination.transcript);
 }
 
 fn key(rehearsal: &RunRequest) -> String {

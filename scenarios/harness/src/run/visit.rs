@@ -11,7 +11,7 @@ use stormglass_sim::{Seed, Sim, World, guard};
 use super::mode::ExecutionMode;
 use super::passes::RehearsalCache;
 use super::{CompletedRun, RunRequest, STACK, perform};
-use crate::outcome::{RunPass, RunResult};
+use crate::outcome::RunResult;
 use crate::story::Story;
 use crate::story::context::SeedAndSchedule;
 
@@ -84,7 +84,7 @@ impl ObservedRun {
     ) -> RunResult {
         let mut request = self.request.clone();
         let mut perform = |request: &RunRequest| {
-            if let RunPass::Rehearsal { .. } = request.pass {
+            if request.pass.is_auxiliary() {
                 let rehearsed = story_of(request);
                 return past_loops(rehearsed.as_ref().unwrap_or(&self.story), &mut request.clone(), |_| {});
             }

@@ -7,14 +7,16 @@
 //! second pass:  samples until the deadline ── one is no worse ──► done
 //!                     └─► a large sample decides
 //! ```
+//! Before edition 3 a seed sends no further request, since that could fail it. Its first pass only lists the errors that
+//! it has seen anyway, and the samples are taken in a run of their own, which yields nothing but warnings.
 
 use std::time::Duration;
 
 use stormglass_sim::time::sleep;
 
 use super::examiner::REHEARSAL_TIMEOUT;
-use super::{Examiner, Participants, Phases, ProbeLog};
-use crate::outcome::{Confidence, ErrorCounts, LoadSample, MissingEvidence, RequestClass, RunPass};
+use super::{Examiner, Participants, Phases};
+use crate::outcome::{Confidence, LoadSample, MissingEvidence, RequestClass, RunPass};
 use crate::recovery::{OpCategory, Outage, Probe, ProbeOp, WantedOp};
 use crate::support::SmallRng;
 
@@ -40,12 +42,9 @@ impl Phases {
         &self,
         participants: &Participants,
         examiner: &Examiner<'_>,
-        keep: ProbeLog,
     ) -> Option<Outage> {
         let is_binding = self.stage.context().edition().compares_load;
-        // Where the result is only a warning, these requests must not change the history that is checked.
         if !self.stage.context().switches().samples_load
-            || !is_binding && keep == ProbeLog::InHistory
             || participants.server_nodes().any(|node| self.stage.is_damaged(node))
             || !self.meter.with(|availability| availability.outages().is_empty())
         {
@@ -53,7 +52,12 @@ impl Phases {
         }
         let RunPass::Second(baseline) = &self.pass else {
             if self.pass == RunPass::First {
-                self.evidence.add_load_samples(examiner.samples_with_errors().await);
+                let samples = if is_binding {
+                    examiner.samples_with_errors().await
+                } else {
+                    examiner.observed_errors()
+                };
+                self.evidence.add_load_samples(samples, !is_binding);
             }
             return None;
         };
@@ -76,7 +80,7 @@ impl Phases {
                 return Some(outage);
             }
             let error = outage.error.map(|error| format!(": {error}")).unwrap_or_default();
-            self.evidence.note(format!("{}{error}; `edition = 3` fails on this", outage.gap.warning()));
+            self.evidence.warn(format!("{}{error}; `edition = 3` fails on this", outage.gap.warning()));
         }
         None
     }
@@ -84,9 +88,17 @@ impl Phases {
     /// Returns a sample that is worse than `before`, unless the errors cease before the deadline.
     async fn lasting_errors(&self, examiner: &Examiner<'_>, before: &LoadSample) -> Option<LoadSample> {
         let (give_up_at, mut pause) = (self.world.now() + self.recovery_timeout(), FIRST_PAUSE);
-        while self.world.now() < give_up_at {
-            if !examiner.sample(&before.class, SMALL_SAMPLE).await.is_worse_than(before, Confidence::Hint) {
-                return None;
+        loop {
+            let is_over = self.world.now() >= give_up_at;
+            // A small sample may fall between two bursts of errors, so only a large one decides.
+            if is_over
+                || !examiner.sample(&before.class, SMALL_SAMPLE).await.is_worse_than(before, Confidence::Hint)
+            {
+                let after = examiner.sample(&before.class, LARGE_SAMPLE).await;
+                let is_worse = after.is_worse_than(before, Confidence::Verdict);
+                if is_over || !is_worse {
+                    return is_worse.then_some(after);
+                }
             }
             sleep(pause.min(give_up_at.saturating_sub(self.world.now()))).await;
             pause *= 4;
@@ -94,15 +106,13 @@ impl Phases {
             self.expect_recovery();
             examiner.probe(REHEARSAL_TIMEOUT).await;
         }
-        let after = examiner.sample(&before.class, LARGE_SAMPLE).await;
-        after.is_worse_than(before, Confidence::Verdict).then_some(after)
     }
 }
 
 impl Examiner<'_> {
     /// Sends each class of requests again, and returns a sample of each class whose errors do not cease at once.
     async fn samples_with_errors(&self) -> Vec<LoadSample> {
-        let classes = self.availability.borrow().load.classes.clone();
+        let classes = self.availability.borrow().load.classes();
         for class in classes {
             if !class.is_small()
                 || self.availability.borrow().category_of(&class) == Some(OpCategory::BuiltIn)
@@ -110,15 +120,23 @@ impl Examiner<'_> {
                 self.sample(&class, RESENT).await;
             }
         }
-        let (relapsed, mut samples) = (self.availability.borrow().load.relapsed.clone(), Vec::new());
-        for class in relapsed {
+        let (observed, mut samples) = (self.availability.borrow().load.observed.clone(), Vec::new());
+        for LoadSample { class, failures, .. } in observed {
             // The first sample uses up the connections from before the faults.
-            if self.sample(&class, SMALL_SAMPLE).await.failures > 0 {
+            if failures > 0 && self.sample(&class, SMALL_SAMPLE).await.failures > 0 {
                 samples.push(self.sample(&class, SMALL_SAMPLE).await);
             }
         }
         samples.retain(|sample| sample.failures > 0);
         samples
+    }
+
+    /// Returns the errors that the run has met anyway. A single one of a small request is too common to justify more runs.
+    pub(super) fn observed_errors(&self) -> Vec<LoadSample> {
+        let availability = self.availability.borrow();
+        let observed = availability.load.observed.iter();
+        let suspects = observed.filter(|it| it.failures > u64::from(it.class.is_small()));
+        suspects.map(|sample| availability.in_context(sample.clone())).collect()
     }
 
     /// Takes the samples with which a seed is compared, after `warm_up` requests of any class.
@@ -138,7 +156,7 @@ impl Examiner<'_> {
 
     /// Tries each class of requests that the workload can draw, and warns about those that never succeed.
     pub(super) async fn rehearse_classes(&self) {
-        let classes = || self.availability.borrow().load.classes.clone();
+        let classes = || self.availability.borrow().load.classes();
         let clients = self.availability.borrow().recovered_writers();
         while self.send(&clients, &WantedOp::Except(classes()), 1).await {}
         // The examination has tried the small ones.
@@ -157,14 +175,7 @@ impl Examiner<'_> {
     /// Sends requests of one class through the clients that have recovered.
     async fn sample(&self, class: &RequestClass, size: u64) -> LoadSample {
         let clients = self.availability.borrow().recovered_clients(class);
-        let empty = LoadSample {
-            class: class.clone(),
-            clients: clients.len(),
-            earlier: self.availability.borrow().load.requests,
-            requests: 0,
-            failures: 0,
-            errors: ErrorCounts::default(),
-        };
+        let empty = self.availability.borrow().in_context(LoadSample::new(class.clone()));
         let category = self.availability.borrow().category_of(class);
         let wanted = match category {
             // An operation of the user's model may need the others, as a withdrawal needs deposits.

@@ -55,7 +55,11 @@ impl OpMeter {
 
     /// Adds an operation that has just ended.
     pub fn add_operation(&self, client: &str, operation: &Attempt) {
-        self.with(|availability| availability.add_operation(client, operation));
+        let is_undisturbed = self.stage.context().faults.is_undisturbed_since(operation.during.start);
+        self.with(|availability| {
+            availability.add_to_load(client, operation, is_undisturbed);
+            availability.add_operation(client, operation);
+        });
         self.quote_error(client, operation);
         if operation.access != DataAccess::Read && operation.ending == OpEnding::Answered {
             self.stage.context().faults.note_acknowledged_write(operation.during.start);

@@ -122,7 +122,7 @@ impl Phases {
         }
         let mut outages =
             Vec::from_iter(self.pending_call(front_end).await.or_else(|| self.silent_server(participants)));
-        outages.extend(self.compare_load(participants, &examiner, keep).await);
+        outages.extend(self.compare_load(participants, &examiner).await);
         let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
         self.record(outages);
         may_pass

@@ -2,9 +2,9 @@
 //! `Phases::run` calls it.
 //!
 //! ```text
-//! workload ► examination ► large requests ► state, writes, state ► actions ► examination ► leave, join ► restart
+//! workload ► examination ► state, writes, state ► actions ► examination ► leave, join ► restart
 //! ```
-//! The usual ending follows, so the history of all this is checked too.
+//! The usual ending follows, so the history of all this is checked too. An [`Experiment`] ends after the examination.
 
 use std::future::pending;
 use std::time::Duration;
@@ -110,8 +110,10 @@ impl Phases {
                 _ => {}
             }
         }
-        if self.stage.context().switches().samples_load {
-            examiner.rehearse_classes().await;
+        if self.meter.with(|it| it.scope.has_large_values)
+            || examiner.observed_errors().iter().any(|sample| !sample.class.is_small())
+        {
+            self.evidence.request_experiment(Experiment::LargeRequests);
         }
     }
 
@@ -124,12 +126,13 @@ impl Phases {
         front_end: &dyn ClusterFrontEnd,
     ) {
         self.evidence.begin_experiment();
+        let examiner = self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InTrace);
         match experiment {
             Experiment::CutOff => self.cut_off_replicas(participants, driver).await,
+            Experiment::LargeRequests => examiner.rehearse_classes().await,
             Experiment::Load { classes, warm_up } => {
-                let scope = self.scope(front_end, ProbeLog::InHistory);
-                let examiner = self.examiner(driver, scope, ProbeLog::InTrace);
-                self.evidence.add_load_samples(examiner.samples_without_faults(classes, *warm_up).await);
+                self.evidence
+                    .add_load_samples(examiner.samples_without_faults(classes, *warm_up).await, false);
             }
         }
         self.give_up(MissingEvidence::StoryUnfinished).await;

@@ -11,7 +11,7 @@ use stormglass_sim::time::sleep;
 
 use super::convergence::reads_like_error;
 use super::{Driver, Participants, Phases, ProbeLog, RETRY, Server};
-use crate::outcome::{MissingEvidence, excerpt};
+use crate::outcome::{Experiment, MissingEvidence, excerpt};
 use crate::recovery::{Probe, ProbeOp};
 
 /// The maximum number of rounds of writes with which the rehearsal tries to change the replicas' `state` output.
@@ -65,7 +65,7 @@ impl Phases {
         }
         show(&after, " after writes");
         if after != before && group.len() > 1 && !differ(&before) && !differ(&after) {
-            self.evidence.request_cut_off();
+            self.evidence.request_experiment(Experiment::CutOff);
         }
         let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
         let gap =

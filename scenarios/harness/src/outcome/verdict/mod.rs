@@ -129,6 +129,9 @@ pub(crate) fn failure_of_gap(gap: &MissingEvidence, evidence: &Evidence) -> Fail
     let witness = format!("{}{}\n{}{}", text.what, printable(&answers), text.advice, evidence.last_output);
     let failure = Failure::new(Verdict::Undecided, Violation::new(UNTESTED, text.claim, witness));
     match gap.stuck_role() {
+        Some(role) if matches!(gap, MissingEvidence::MoreErrors { .. }) => {
+            failure.stuck(role, evidence.outage_error.as_deref().map(excerpt))
+        }
         Some(role) => failure.stuck(role, None),
         None => failure,
     }

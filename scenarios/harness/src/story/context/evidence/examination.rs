@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::RunEvidence;
 use crate::outcome::{
-    Baseline, Examination, LoadSample, Measurement, MissingEvidence, RehearsalStep, excerpt,
+    Baseline, Examination, Experiment, LoadSample, Measurement, MissingEvidence, RehearsalStep, excerpt,
 };
 
 impl RunEvidence {
@@ -75,7 +75,8 @@ impl RunEvidence {
         self.examination().successes.extend(counts);
     }
 
-    pub(crate) fn add_load_samples(&self, samples: Vec<LoadSample>) {
+    pub(crate) fn add_load_samples(&self, samples: Vec<LoadSample>, only_warns: bool) {
+        self.examination().load_only_warns = only_warns;
         self.examination().load.extend(samples);
     }
 
@@ -85,8 +86,11 @@ impl RunEvidence {
         self.examination().warnings.clear();
     }
 
-    pub(crate) fn request_cut_off(&self) {
-        self.examination().needs_cut_off = true;
+    pub(crate) fn request_experiment(&self, experiment: Experiment) {
+        let experiments = &mut self.examination().experiments;
+        if !experiments.contains(&experiment) {
+            experiments.push(experiment);
+        }
     }
 
     pub(crate) fn note_repeated_actions(&self, names: impl Iterator<Item = String>) {
