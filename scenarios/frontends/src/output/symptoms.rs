@@ -109,7 +109,9 @@ impl SymptomReader {
         }
         let tests = self.released.tests().to_vec();
         let assertions = self.released.assertions();
-        let is_assertion = origin.message.as_ref().is_some_and(|it| it.contains("Assertion"));
+        let message = origin.message.as_deref().unwrap_or_default();
+        let is_assertion =
+            message.contains("Assertion") || message.to_lowercase().contains("assertion failed");
         Symptoms {
             is_defect: self.is_deliberate(exit)
                 && (is_assertion || self.errors.is_panic() || is_programming_error(&origin)),

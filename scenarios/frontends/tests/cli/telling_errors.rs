@@ -58,15 +58,24 @@ fn a_missing_program_needs_readable() {
     let programs = tempfile::tempdir().unwrap();
     fs::write(programs.path().join("my-db"), "").unwrap();
     let path = format!("{}:/usr/bin:/bin", programs.path().display());
-    finish(command(folder.path(), "rehearse s.toml").env("PATH", path))
+    finish(command(folder.path(), "rehearse s.toml").env("PATH", &path))
         .stdout("`readable = [\"$PATH/my-db\"]`");
+    // The lookup adds nothing but the warning.
+    let [with, without] = [path.as_str(), "/usr/bin:/bin"].map(|path| {
+        let ran = finish(command(folder.path(), "run s.toml --seed 1 --json").env("PATH", path));
+        let result: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
+        [result["digest"].clone(), result["verdict"].clone()]
+    });
+    assert!(with == without && !with[0].is_null(), "{with:?} {without:?}");
 }
 
 fn a_restart_hides_no_defect_in_edition_3() {
     let client = "[[client]]\nname = 'c'\nrun = 'sleep 5'\n";
     let abort = "kill -ABRT $$";
     let assertion = "echo AssertionError: lost >&2; exit 1";
-    for (defect, code) in [(abort, 1), (assertion, 1), ("echo no leader >&2; exit 1", 0)] {
+    let own_assertion = "echo fatal: assertion failed: lost >&2; exit 1";
+    for (defect, code) in [(abort, 1), (assertion, 1), (own_assertion, 1), ("echo no leader >&2; exit 1", 0)]
+    {
         let by_script = format!("echo up; sh -c '{defect}'; exec sleep 999");
         let by_policy = format!("echo up; test -e ran && exec sleep 999; : >ran; {defect}");
         for (keys, script) in [("", by_script), ("restart = '100ms'\n", by_policy)] {
