@@ -44,12 +44,13 @@ function head() {
   $('title').textContent = first || (data.failed ? data.violated : 'No check failed in this run');
   // The last lines of a program are mostly a stack trace, and the first of them is an arbitrary one.
   const quoted = rest.findIndex(line => line.startsWith('|'));
-  const folded = data.cluster && rest.length > 1 && quoted >= 0 ? rest.splice(quoted) : [];
+  const isLong = data.cluster ? rest.length > 1 : rest.length - quoted > 10;
+  const folded = isLong && quoted >= 0 ? rest.splice(quoted) : [];
   $('witness').textContent = rest.join('\n');
   if (folded.length) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, plural(folded.length, 'more line')), element('code', {}, folded.join('\n'))));
   if (data.whole_witness) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, 'Show full values'), element('code', {}, data.whole_witness)));
   if (data.failures.length) showFailures();
-  else if (data.violated) fact('Failed check', element('b', {}, data.violated.replaceAll('_', ' ')));
+  else if (data.violated && data.violated !== $('title').textContent) fact('Failed check', element('b', {}, data.violated.replaceAll('_', ' ')));
   if (data.other_failures.length) fact('Also failed', ...data.other_failures.map(title => element('div', {}, title)));
   if (data.claim && !data.failures.length) fact('Story', element('span', { class: 'quiet' }, data.claim));
   if (data.clues.length) clues();

@@ -87,8 +87,8 @@ impl<'a> TrafficStats<'a> {
         // Only the first of many similar, uneventful exchanges mentions the others.
         step.alike = if novelty > 0.0 && alike > 2 && !is_remarkable { alike } else { 0 };
         step.messages = messages;
-        // Each of several different answers gets a line.
-        step.said = said.join(if said.len() > 2 { "\n" } else { " " }).trim_start().to_owned();
+        // The answers of several nodes get lines of their own.
+        step.said = said.join(if exchange.requests.len() > 1 { "\n" } else { " " }).trim_start().to_owned();
         step
     }
 
