@@ -12,7 +12,7 @@ use super::mode::ExecutionMode;
 use super::passes::RehearsalCache;
 use super::start::boot_seed;
 use super::{CompletedRun, RunRequest, STACK, perform};
-use crate::outcome::{RunPass, RunResult};
+use crate::outcome::RunResult;
 use crate::story::Story;
 
 /// Makes a run, after calling `prepare`. Whenever an executable's endless loop ends it, adds that loop to `request` and
@@ -76,7 +76,7 @@ impl ObservedRun {
     ) -> RunResult {
         let mut request = self.request.clone();
         let mut run_pass = |request: &RunRequest| {
-            if let RunPass::Rehearsal { .. } = request.pass {
+            if request.pass.is_auxiliary() {
                 let rehearsed = story_of(request);
                 return run_with_retries(
                     rehearsed.as_ref().unwrap_or(&self.story),

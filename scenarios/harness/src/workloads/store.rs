@@ -321,6 +321,10 @@ impl Generate<StoreOp<u64>, ()> for StoreGenerator {
         probe_order.into_iter().filter(|feature| self.supported.contains(feature)).filter_map(kind).collect()
     }
 
+    fn has_large_values(&self) -> bool {
+        self.supported.contains(&Feature::LargeValues)
+    }
+
     fn note_unknown(&mut self) {
         for _ in 0..UNKNOWN_FACTOR {
             self.registers.unknown(ONLY_WORKER);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::RunEvidence;
 use crate::outcome::{
-    Baseline, Examination, LoadSample, Measurement, MissingEvidence, RehearsalStep, excerpt,
+    Baseline, Examination, Experiment, LoadSample, Measurement, MissingEvidence, RehearsalStep, excerpt,
 };
 
 impl RunEvidence {
@@ -78,7 +78,8 @@ impl RunEvidence {
         self.examination().successes.extend(counts);
     }
 
-    pub(crate) fn add_load_samples(&self, samples: Vec<LoadSample>) {
+    pub(crate) fn add_load_samples(&self, samples: Vec<LoadSample>, only_warns: bool) {
+        self.examination().load_only_warns = only_warns;
         self.examination().load.extend(samples);
     }
 
@@ -88,9 +89,12 @@ impl RunEvidence {
         self.examination().warnings.clear();
     }
 
-    /// Asks for the experiment that cuts a replica off, to see whether its state can differ from that of the others.
-    pub(crate) fn request_cut_off(&self) {
-        self.examination().needs_cut_off = true;
+    /// Asks for a further run that tries something which must not disturb this one.
+    pub(crate) fn request_experiment(&self, experiment: Experiment) {
+        let experiments = &mut self.examination().experiments;
+        if !experiments.contains(&experiment) {
+            experiments.push(experiment);
+        }
     }
 
     /// Notes the actions that were repeated without knowing whether the system allows that.
