@@ -173,7 +173,7 @@ fn json_files(folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
 
 /// Returns whether a replay could pass although the finding's bug is still there, because the code may have changed.
 fn may_be_stale(finding: &SavedRun) -> bool {
-    finding.is_of_bug() && !finding.is_of_this_program()
+    finding.is_of_system_failure() && !finding.is_of_this_program()
 }
 
 /// Returns whether a failure in the replay of `finding` must be reported.
@@ -194,8 +194,8 @@ fn try_similar_runs(
     let status = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
     let has_same_programs = programs.is_some() && programs.as_ref() == stories.hashes(&finding.story);
     // An old finding that did not record its faults may pass only because they differ now. If the programs are the
-    // same, that shows no fix, so `without_change` makes the status undecided.
-    Ok(if finding.lacks_scripts() && has_same_programs { status.without_change() } else { status })
+    // same, that shows no fix, so `into_unchanged` makes the status undecided.
+    Ok(if finding.lacks_scripts() && has_same_programs { status.into_unchanged() } else { status })
 }
 
 /// Makes the runs of a finding continue past the failures in `known`, except for the finding's own. If `known` lists

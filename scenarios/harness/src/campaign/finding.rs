@@ -145,14 +145,14 @@ impl SavedRun {
 
     /// Returns whether this finding records a misbehaviour of the system under test, rather than a limit or a mistake
     /// of the test. This is unrelated to the field `bug`, which names a planted bug.
-    pub(crate) fn is_of_bug(&self) -> bool {
+    pub(crate) fn is_of_system_failure(&self) -> bool {
         self.failures().into_iter().any(Failure::is_of_system)
     }
 
     /// Returns whether its faults were random, and its format has no scripts that would repeat them.
     pub(crate) fn lacks_scripts(&self) -> bool {
         !FormatSwitches::of(self.format).has_fault_scripts
-            && self.is_of_bug()
+            && self.is_of_system_failure()
             && self.expected.as_ref().is_some_and(|run| run.scripts.is_empty() && !run.weather.is_empty())
     }
 
@@ -165,7 +165,11 @@ impl SavedRun {
     /// `path`. No fix can explain that, so the message names the likely cause.
     pub(crate) fn why_unexplained(&self, path: &Path, outcome: &RunResult) -> Option<String> {
         let is_repeatable = self.expected.as_ref().is_some_and(|run| !run.is_cut_short());
-        if !self.is_of_bug() || !self.is_of_this_program() || !is_repeatable || self.is_repeated_by(outcome) {
+        if !self.is_of_system_failure()
+            || !self.is_of_this_program()
+            || !is_repeatable
+            || self.is_repeated_by(outcome)
+        {
             return None;
         }
         let environment = Attachments::read(path).environment;
@@ -226,11 +230,11 @@ impl SavedRun {
     /// that is stdout or not a regular file.
     #[doc(hidden)]
     pub fn text_with_inputs(&self, stories: &Catalog, path: &Path) -> io::Result<Vec<u8>> {
-        self.text_with_baseline(stories, path, Reproduction::default())
+        self.text_with_inputs_and_rate(stories, path, Reproduction::default())
     }
 
     /// Like `text_with_inputs`, and also stores how often similar runs have reproduced the failure.
-    pub(crate) fn text_with_baseline(
+    pub(crate) fn text_with_inputs_and_rate(
         &self,
         stories: &Catalog,
         path: &Path,

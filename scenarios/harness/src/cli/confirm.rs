@@ -20,7 +20,7 @@ use crate::faults::AppliedFault;
 use crate::outcome::{RunResult, Tolerance};
 use crate::run::{self, ExecutionMode, inputs};
 use crate::support::{
-    CommandError, CommandResult, FaultName, Kind, RandomStream, of_steps, prefix, test_program,
+    CommandError, CommandResult, FaultName, Kind, RandomStream, planned_fault_stream, prefix, test_program,
 };
 
 /// How completely a fault can be injected on the real kernel.
@@ -134,7 +134,7 @@ impl Confirmation {
         }
         // Switch off the planned faults of every kind that cannot be injected.
         for name in FaultName::all().filter(|name| !can_inject(*name)) {
-            request.overrides.calm(of_steps(name));
+            request.overrides.calm(planned_fault_stream(name));
         }
         Ok(Confirmation { run: RealRun { request, has_jitter, libraries }, missing, has_replayed, finding })
     }

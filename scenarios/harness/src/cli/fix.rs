@@ -89,7 +89,7 @@ impl FixSearch {
         }
         if may_have_lost_its_faults(finding, source) {
             // Passing runs prove no fix here, so they give the status `Unchanged`.
-            answer = answer.without_change();
+            answer = answer.into_unchanged();
         }
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
         let Some(new_finding) = answer.finding() else {
@@ -100,7 +100,7 @@ impl FixSearch {
         let measuring_time = clock.left(time).map(|left| if can_wait { Duration::ZERO } else { left / 10 });
         let new_rate = measure(new_finding, pool, UNLIMITED_RUNS, measuring_time)?;
         let path = Path::new("findings").join(new_finding.file_name());
-        let text = new_finding.text_with_baseline(stories, &path, new_rate);
+        let text = new_finding.text_with_inputs_and_rate(stories, &path, new_rate);
         // Failing to save the finding must not hide the result of the search.
         let saved = text.and_then(|text| write_atomically(&path, &text));
         if let Err(error) = &saved {

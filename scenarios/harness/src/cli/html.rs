@@ -7,7 +7,6 @@ use tempfile::NamedTempFile;
 
 use super::output::{is_stdout, write_output};
 use super::single_run::repeat_with_trace;
-pub use super::single_run::run_with_trace;
 use crate::campaign::batch::read_decisions;
 use crate::campaign::{Limits, RunRequest};
 use crate::diagnosis::shrink::without_faults;

@@ -35,7 +35,7 @@ pub(crate) mod search;
 pub(crate) mod second_run;
 mod select;
 mod shrink;
-mod single_run;
+pub(crate) mod single_run;
 pub(crate) mod subject;
 mod synonyms;
 mod trace_diff;

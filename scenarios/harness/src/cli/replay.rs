@@ -103,7 +103,7 @@ impl ReplayCommand {
             print_line(&run_text::body(outcome, &excerpt.text, stories, self.verbosity))?;
             if selected
                 .finding()
-                .is_some_and(|finding| finding.is_of_bug() && finding.is_repeated_by(outcome))
+                .is_some_and(|finding| finding.is_of_system_failure() && finding.is_repeated_by(outcome))
             {
                 print_line("  the failure of the finding was reproduced")?;
             }
@@ -204,7 +204,7 @@ impl ReplayedFinding<'_> {
     /// Returns whether the replay lacks the finding's failure, and the code may have changed.
     fn may_be_fixed(&self) -> bool {
         (self.uses_host_programs() || !self.is_of_this_build())
-            && self.finding.is_of_bug()
+            && self.finding.is_of_system_failure()
             && !self.finding.is_repeated_by(self.outcome)
             && self.outcome.verdict != Verdict::Broken
     }

@@ -79,7 +79,9 @@ impl RunCommand {
         for line in suggestions {
             print_line(&line)?;
         }
-        if selected.finding().is_some_and(|finding| finding.is_of_bug() && !finding.is_repeated_by(&outcome))
+        if selected
+            .finding()
+            .is_some_and(|finding| finding.is_of_system_failure() && !finding.is_repeated_by(&outcome))
         {
             print_note("this run lacks the failure of its finding; `replay` checks whether it is fixed");
         }

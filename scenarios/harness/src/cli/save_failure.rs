@@ -55,7 +55,7 @@ pub fn save_failure(
     let path = folder.join(format!("{name}-{}.json", request.seed));
     let finding = SavedRun::new(outcome, Overrides::default());
     let text = if is_repeatable {
-        finding.text_with_baseline(stories, &path, Reproduction::default())?
+        finding.text_with_inputs_and_rate(stories, &path, Reproduction::default())?
     } else {
         finding.text(None)?
     };
@@ -87,7 +87,7 @@ fn save_shrunk(
     let summary = finding.summary.as_deref();
     let path = original.with_extension("min.json");
     // The baseline is how often similar runs fail, which `replay` needs to verify a fix.
-    write_atomically(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline)?)?;
+    write_atomically(&path, &finding.text_with_inputs_and_rate(stories, &path, shrunk.baseline)?)?;
 
     let (outcome, trace) = repeat_with_trace(finding.request(), workers.limits())?;
     let trace = &trace.unwrap_or_default();

@@ -188,7 +188,7 @@ impl ShrinkCommand {
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
         let finding = SavedRun { summary: shrunk.summary(), ..shrunk.finding.clone() };
         // Here `baseline` is how often similar runs fail, which `replay` needs to verify a fix.
-        write(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline.clone())?)?;
+        write(&path, &finding.text_with_inputs_and_rate(stories, &path, shrunk.baseline.clone())?)?;
         // Find out whether the failure also occurs on a file system that behaves like ext4.
         let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, budget.time)?;
         let other = shrunk.other.as_ref().map(|other| SavedOtherFailure::save(other, stories)).transpose();
@@ -247,7 +247,9 @@ impl ShrinkCommand {
             }
             return Ok(ids);
         }
-        let Some(finding) = subject.finding().filter(|it| it.is_of_bug()) else { return Ok(Vec::new()) };
+        let Some(finding) = subject.finding().filter(|it| it.is_of_system_failure()) else {
+            return Ok(Vec::new());
+        };
         let saved = finding.failures();
         // With the same build and inputs the saved ids are still valid. Otherwise a new run must supply them.
         if !subject.source.has_other_inputs && finding.stormglass == build() {

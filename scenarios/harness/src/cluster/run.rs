@@ -53,7 +53,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
         or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
             .await;
     // Clients that exist already are the story's own, such as an administrator. The run awaits them separately.
-    cluster.stage.context().clients.mark_administrators();
+    cluster.stage.context().clients.note_story_clients();
     test.form_cluster(&cluster.setup).await;
     let shared = Rc::new(ClientSetup {
         stage: test.stage.clone(),

@@ -9,7 +9,7 @@ pub use crate::campaign::{
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
 pub use crate::cli::debug_info::warn_of_missing_lines;
 pub use crate::cli::fuzz::FuzzCommand;
-pub use crate::cli::html::{run_with_trace, save, write_page};
+pub use crate::cli::html::{save, write_page};
 pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, output_or, write_output};
 pub use crate::cli::programs::{EarlyEnd, ExecCampaign};
 pub use crate::cli::progress::Progress;
@@ -18,6 +18,7 @@ pub use crate::cli::run_text::describe;
 pub use crate::cli::save_failure::{SavedFailure, save_failure};
 pub use crate::cli::search::{SeedSearch, has_shard_variable, search};
 pub use crate::cli::second_run::repeats;
+pub use crate::cli::single_run::run_with_trace;
 pub use crate::cli::subject::{InputArgs, RunArgs, describe_finding, is_bundle, manifest_of};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::faults::state::Failover;

@@ -13,7 +13,7 @@ use crate::outcome::{
     PinnedSettings, RoleCounts, RunOptions, RunOrigin, RunPass, RunResult, Verdict, Violation, is_default,
 };
 use crate::support::inputs::hash_text;
-use crate::support::{FaultName, RandomStream, of_steps};
+use crate::support::{FaultName, RandomStream, planned_fault_stream};
 
 /// One run that a worker is to do. Fields with `serde(skip)` are not sent; the receiver sets them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -175,7 +175,7 @@ impl RunRequest {
     /// Drops the overrides that remove or lengthen faults, since recorded faults already reflect them.
     fn drop_fault_overrides(&mut self) {
         self.rules.stretch = None;
-        for stream in FaultName::all().map(of_steps) {
+        for stream in FaultName::all().map(planned_fault_stream) {
             self.overrides.points.remove(&stream);
             self.overrides.calm_streams.remove(&stream);
         }

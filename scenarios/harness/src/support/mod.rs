@@ -36,7 +36,9 @@ pub(crate) use self::link::link;
 pub use self::log_line::{LogLevel, LogLine};
 pub use self::rng::SmallRng;
 pub use self::shell::shell_word;
-pub(crate) use self::streams::{EPISODES, RandomStream, STYLE, WORKLOAD_PHASES, happens, of_steps};
+pub(crate) use self::streams::{
+    EPISODES, RandomStream, STYLE, WORKLOAD_PHASES, is_kept_by_shrinker, planned_fault_stream,
+};
 pub(crate) use self::terminal::{cut, print_wrapped_note, reserve_stdout};
 pub use self::terminal::{print_json, print_json_text, print_line, print_note, printable};
 pub use self::units::{bytes, date, duration, span};

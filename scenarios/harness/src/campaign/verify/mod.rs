@@ -66,7 +66,7 @@ pub(crate) enum FixStatus {
 
 impl FixStatus {
     /// Turns a status without a failure into `Unchanged`, for programs that are the same as when they failed.
-    pub(crate) fn without_change(self) -> Self {
+    pub(crate) fn into_unchanged(self) -> Self {
         match self {
             Self::NotSeen { passed, .. } | Self::Undecided { passed, .. } => Self::Unchanged { passed },
             other => other,
@@ -123,7 +123,7 @@ pub(crate) fn measure(
     // Such a run has exhausted its CPU time or memory, or was killed and so has no digest.
     let hangs =
         |run: &RunResult| run.is_cut_short() || run.digest.is_none() && run.verdict == Verdict::Liveness;
-    if !finding.is_of_bug() || finding.expected.as_ref().is_some_and(hangs) {
+    if !finding.is_of_system_failure() || finding.expected.as_ref().is_some_and(hangs) {
         return Ok(baseline);
     }
     let own_failures = finding.failures();

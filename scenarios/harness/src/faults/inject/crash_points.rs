@@ -13,7 +13,7 @@ use super::{Injector, TrackState};
 use crate::faults::active::{self, AppliedEffects, Effect};
 use crate::faults::rare_syncs::SyncCounts;
 use crate::faults::step::{Fault, FaultOrigin, FaultTargets, Script};
-use crate::support::{RandomStream, happens};
+use crate::support::{RandomStream, is_kept_by_shrinker};
 use crate::weather::{Kind, PointCrashes, about};
 
 struct CrashedServer {
@@ -54,8 +54,7 @@ impl Injector {
             // Crashes become rarer, so that servers make progress.
             probability.set(probability.get() / 2.0);
             let reservation = this.active.impose(world, vec![Effect::Outage(server, Kind::Crashes)]);
-            // `happens` is no random choice, but the switch with which shrinking removes a fault.
-            happens(world, point.into())
+            is_kept_by_shrinker(world, point.into())
                 && sender.unbounded_send(CrashedServer { server, crashes, reservation }).is_ok()
         });
         let during_storm = crashed.take_until(self.sleep_until(script.lasts));

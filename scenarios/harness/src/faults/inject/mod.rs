@@ -41,7 +41,7 @@ use super::state::StormState;
 use super::step::{Fault, FaultOrigin, PlanStep, Script};
 use super::topology::Topology;
 use super::traffic::PeerTraffic;
-use crate::support::{happens, of_steps};
+use crate::support::{is_kept_by_shrinker, planned_fault_stream};
 use crate::weather::{Kind, Weather};
 
 /// The interval at which a fault tests a condition that it waits for.
@@ -254,8 +254,8 @@ impl Injector {
         }
         // `happens` is no random choice, but the switch with which shrinking removes a fault.
         match self.script_index {
-            Some(_) => self.world.stream(&of_steps(kind.name())).happens(),
-            None => happens(self.world, kind.name()),
+            Some(_) => self.world.stream(&planned_fault_stream(kind.name())).happens(),
+            None => is_kept_by_shrinker(self.world, kind.name()),
         }
     }
 

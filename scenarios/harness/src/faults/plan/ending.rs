@@ -10,7 +10,7 @@ use super::mix::StrategyMix;
 use crate::faults::planner::Planner;
 use crate::faults::step::{Fault, FaultTargets, PlanStep, ServerOrder};
 use crate::faults::topology::minority;
-use crate::support::{FaultName, RandomStream, happens};
+use crate::support::{FaultName, RandomStream, is_kept_by_shrinker};
 use crate::weather::Kind;
 
 /// A restart of all servers after the final reads. Reading again then reveals data that was correct only in memory.
@@ -55,6 +55,9 @@ pub(crate) fn final_outage(inputs: &PlanInputs<'_>) -> Option<Box<dyn Planner>> 
     let among = group.iter().map(|server| world.name(*server)).collect();
     let targets = FaultTargets { among, ..FaultTargets::ranks(order, 0..minority(group.len())) };
     let crash = Fault::new(Kind::Crashes, targets, lasts, Fault::NO_DETAILS);
-    // `happens` is no random choice, but the switch with which shrinking removes a fault.
-    if happens(world, FaultName::FINAL_OUTAGE) { Some(Box::new(vec![PlanStep::Begin(crash)])) } else { None }
+    if is_kept_by_shrinker(world, FaultName::FINAL_OUTAGE) {
+        Some(Box::new(vec![PlanStep::Begin(crash)]))
+    } else {
+        None
+    }
 }

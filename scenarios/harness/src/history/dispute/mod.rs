@@ -30,7 +30,7 @@ pub struct Dispute {
     /// The times by which a report finds the operations in the trace. If this is empty, their indices suffice, because
     /// the trace has exactly the operations of the history.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) stamps: Vec<TraceTime>,
+    pub(crate) stamps: Vec<OpStamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) disputed: Option<DisputedValue>,
     /// The acknowledged writes that the last read of their key lacks.
@@ -50,7 +50,7 @@ pub struct Dispute {
 /// The timestamp of an operation. It is that of the reply if there is one, because a front end that hears of a call
 /// late gives it an earlier time in the history than it has in the trace.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct TraceTime {
+pub(crate) struct OpStamp {
     pub(crate) operation: usize,
     pub(crate) client: Option<u64>,
     /// Virtual nanoseconds.
@@ -69,7 +69,7 @@ impl Dispute {
     /// Creates a dispute among `transactions`, which are indices into `calls`, the call times of all transactions.
     pub fn of_transactions(calls: &[u64], transactions: Vec<usize>) -> Dispute {
         let stamp = |&operation: &usize| {
-            Some(TraceTime { operation, client: None, at: *calls.get(operation)?, is_end: false })
+            Some(OpStamp { operation, client: None, at: *calls.get(operation)?, is_end: false })
         };
         let stamps = transactions.iter().filter_map(stamp).collect();
         let named = Contradiction::among(transactions);
@@ -93,7 +93,7 @@ impl Dispute {
         let stamp = |operation: usize| {
             let OpSpan { client, call, end, .. } = history.get(operation)?.span;
             let at = end.unwrap_or(call);
-            Some(TraceTime { operation, client: Some(client), at, is_end: end.is_some() })
+            Some(OpStamp { operation, client: Some(client), at, is_end: end.is_some() })
         };
         let stamps = shown.into_iter().filter_map(stamp).collect();
         Dispute { named, stamps, disputed, missing, ..Dispute::default() }

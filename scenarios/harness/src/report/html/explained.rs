@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use stormglass_checker::{CollectByInsert, Sort};
 
 use super::{EventKind, Span, SpanEnd, SpanKind, Trace};
-use crate::history::dispute::{Dispute, TraceTime};
+use crate::history::dispute::{Dispute, OpStamp};
 
 /// The maximum lead of a history's timestamp over the trace's time, in nanoseconds. A history keeps its timestamps
 /// distinct by adding a nanosecond for each call or return within one instant.
@@ -70,7 +70,7 @@ struct OpBoundary {
 }
 
 /// Maps the history's numbers of operations to spans, by matching their timestamps and clients.
-fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[TraceTime]) -> BTreeMap<usize, usize> {
+fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[OpStamp]) -> BTreeMap<usize, usize> {
     let mut edges = Vec::new();
     for (span, it) in spans.iter().enumerate().filter(|(_, span)| span.what == SpanKind::Operation) {
         let end = it.known_end();
@@ -85,7 +85,7 @@ fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[TraceTime]) -> BTreeMap<
         edge.time = latest;
     }
     let at = |edge: &OpBoundary| trace.events[edge.event].at;
-    let find = |stamp: &TraceTime| {
+    let find = |stamp: &OpStamp| {
         let earlier = &edges[..edges.partition_point(|edge| at(edge) <= stamp.at)];
         let instant = earlier.last().map(at).filter(|at| stamp.at.abs_diff(*at) <= MAX_LEAD)?;
         let near = earlier.iter().rev().take_while(|edge| at(edge) == instant);

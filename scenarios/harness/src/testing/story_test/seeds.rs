@@ -80,7 +80,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
         }
     }
 
-    for kept in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
+    for kept in corpus.iter().filter(|kept| kept.finding.is_of_system_failure()) {
         if let Some(failure) = try_similar_runs(kept, &mut pool, &progress)? {
             return Ok(TestResult::Fails(Box::new(failure)));
         }

@@ -32,7 +32,7 @@ impl ClientTracker {
     }
 
     /// Records that the storm has ended, and the phase after it, the *calm*, begins.
-    pub(crate) fn mark_calm(&self) {
+    pub(crate) fn note_storm_end(&self) {
         if self.setup.story.edition.awaits_programs {
             let end = StormEnd { at: self.world.now(), answers: self.answers() };
             self.state.borrow_mut().storm_end = Some(end);
@@ -44,7 +44,7 @@ impl ClientTracker {
     }
 
     /// Remembers the client tasks that exist before a cluster test starts its own. They usually administer the cluster.
-    pub(crate) fn mark_administrators(&self) {
+    pub(crate) fn note_story_clients(&self) {
         let nodes = self.world.all_nodes().filter(|node| self.has_client_task(*node)).collect();
         self.state.borrow_mut().story_clients = nodes;
     }

@@ -9,7 +9,7 @@ use stormglass_sim::time::timeout;
 
 use super::FaultControl;
 use crate::story::context::ConditionInputs;
-use crate::support::{RandomStream, SmallRng, happens};
+use crate::support::{RandomStream, SmallRng, is_kept_by_shrinker};
 use crate::weather::conditions::{Condition, Dimension};
 use crate::weather::{Kind, Strike, Target, Weather};
 
@@ -65,8 +65,7 @@ impl FaultControl {
                 }
                 let lasts = rng.divide_by_up_to(MAX_DURATION, 64);
                 let (Some(kind), Some(server)) = (rng.pick(&kinds), rng.pick(servers)) else { return };
-                // `shrink` may leave the fault out.
-                if self.world.is_up(server) && happens(self.world, kind.name()) {
+                if self.world.is_up(server) && is_kept_by_shrinker(self.world, kind.name()) {
                     has_struck = true;
                     let strike = Strike::new(kind, Duration::ZERO, lasts, [Target::Node(server)]);
                     self.strike_now(vec![strike], servers).await;

@@ -20,7 +20,7 @@ use crate::faults::plan::{PlanInputs, StormPlan};
 use crate::faults::topology::Topology;
 use crate::outcome::MissingEvidence;
 use crate::story::context::ConditionInputs;
-use crate::support::{FaultName, happens};
+use crate::support::{FaultName, is_kept_by_shrinker};
 use crate::weather::conditions::{Condition, Dimension};
 use crate::weather::{Kind, Strike, Target, Weather};
 
@@ -211,7 +211,7 @@ impl FaultControl {
         self.world.enter_phase(Phase::Calm);
         let earlier = self.storm_ended_at.replace(Some(self.world.now()));
         assert!(earlier <= self.storm_ended_at.get(), "storms end in order");
-        self.clients.mark_calm();
+        self.clients.note_storm_end();
         self.clients.use_fair_schedule();
     }
 
@@ -226,7 +226,7 @@ impl FaultControl {
         let restart = self.with(|storm| storm.final_restart.take())?;
         // Skip the restart if a fault has destroyed data of a server.
         let is_intact = self.with(|storm| storm.losses.servers().is_empty());
-        (is_intact && happens(self.world, FaultName::FINAL_RESTART)).then_some(restart)
+        (is_intact && is_kept_by_shrinker(self.world, FaultName::FINAL_RESTART)).then_some(restart)
     }
 
     /// Restarts the running servers of one batch.
@@ -238,7 +238,7 @@ impl FaultControl {
         let mut injector = self.injector(self.topology(batch, &[]));
         injector.began = restart.storm_began;
         injector.run(Timeline::boxed(self.timed(vec![strike]))).await;
-        self.clients.mark_calm();
+        self.clients.note_storm_end();
     }
 
     /// Makes the storm end, and its faults heal, as soon as `event` resolves.
