@@ -9,15 +9,18 @@ use crate::support::counted;
 impl<'a> Overview<'a> {
     pub(crate) fn compare(&mut self, earlier: &'a CampaignResult) {
         for story in &mut self.stories {
-            story.compare(earlier.stories.iter().find(|it| is_same_story(&it.story, &story.tally.story)));
+            story.compare(
+                earlier.stories.iter().find(|tally| is_same_story(&tally.story, &story.tally.story)),
+            );
         }
     }
 }
 
 impl<'a> StoryOverview<'a> {
+    /// Marks each failure as new or ongoing, and lists those that only the `earlier` campaign had.
     fn compare(&mut self, earlier: Option<&'a StoryTally>) {
-        let mut reports = Vec::from_iter(earlier.into_iter().flat_map(StoryTally::failure_reports));
-        let runs = earlier.map_or(0, |it| it.runs);
+        let mut reports = earlier.into_iter().flat_map(StoryTally::failure_reports).collect::<Vec<_>>();
+        let runs = earlier.map_or(0, |tally| tally.runs);
         // The code may have changed between the campaigns, so the match allows for moved source lines.
         let recurs = |then: &FailureReport<'_>, now: &FailureOverview<'_>| {
             then.failure.recurs_as(now.report.failure, Tolerance::OtherBuild)
@@ -32,18 +35,18 @@ impl<'a> StoryOverview<'a> {
             });
         }
         reports.retain(|then| !self.failures.iter().any(|now| recurs(then, now)));
-        reports.into_iter().for_each(|report| self.add_absent(report, runs));
+        for report in reports {
+            self.add_gone(report, runs);
+        }
     }
 
-    /// Adds a failure that only the earlier campaign has. Only runs that reached all checks are evidence that it is
-    /// gone.
-    fn add_absent(&mut self, report: FailureReport<'a>, earlier_runs: u64) {
+    /// Adds a failure that only the earlier campaign has. Only runs that reached all checks show that it is gone.
+    fn add_gone(&mut self, report: FailureReport<'a>, earlier_runs: u64) {
         let runs = self.tally.fully_checked_runs();
         if runs == 0 {
             let title = title(report.failure, report.outcome);
-            return self
-                .warnings
-                .push(format!("no run reached all checks, so this was not tested again: {title}"));
+            self.warnings.push(format!("no run reached all checks, so this was not tested again: {title}"));
+            return;
         }
         let mut facts =
             vec![format!("id {}, earlier in {}", report.failure.identity.id(), rate(&report, earlier_runs))];

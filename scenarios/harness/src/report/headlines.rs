@@ -14,7 +14,7 @@ const MAX_LENGTH: usize = 240;
 /// Says in one line what went wrong in one failure of a run.
 pub fn title(failure: &Failure, outcome: &RunResult) -> String {
     let of_claim = || {
-        event(&failure.violation, outcome.profile)
+        witness_as_headline(&failure.violation, outcome.profile)
             .map_or_else(|| of_check(failure.verdict, &failure.violation), str::to_owned)
     };
     let text = match &failure.identity {
@@ -39,9 +39,9 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         }
         FailureSignature::Stall { role, error, last_line, .. } => {
             let mut text = of_claim();
-            text.extend(
-                (failure.violation.kind() == ViolationKind::Converges).then(|| format!(": {role} is stuck")),
-            );
+            if failure.violation.kind() == ViolationKind::Converges {
+                text += &format!(": {role} is stuck");
+            }
             text.extend(error.iter().chain(last_line).map(|error| format!(", after: {error}")));
             text
         }
@@ -76,8 +76,7 @@ fn details(origin: &ErrorOrigin) -> String {
     statement.chain(origin.context.iter().map(|context| format!(" ({context})"))).collect()
 }
 
-/// Returns the headline for a failed check. A claim states the expected behaviour, so it gets a
-/// prefix such as `violated:`.
+/// Returns the headline for a failed check. A claim states what was expected, so it gets a prefix like `violated:`.
 fn of_check(verdict: Verdict, violation: &Violation) -> String {
     use ViolationKind::*;
     let Violation { oracle, claim, witness, place, .. } = violation;
@@ -99,9 +98,8 @@ fn of_check(verdict: Verdict, violation: &Violation) -> String {
 
 /// Returns the first line of the witness if it should replace the claim as the headline. A built-in claim is not in the
 /// user's words, and could be misread as what happened instead of what was expected.
-pub(super) fn event(violation: &Violation, profile: StoryKind) -> Option<&str> {
-    let is_built_in = profile.has_built_in_claims();
-    let is_told =
+pub(super) fn witness_as_headline(violation: &Violation, profile: StoryKind) -> Option<&str> {
+    let has_claim =
         matches!(violation.kind(), ViolationKind::Claim | ViolationKind::History | ViolationKind::Untested);
-    if is_built_in && is_told { violation.witness.lines().next() } else { None }
+    if has_claim && profile.has_built_in_claims() { violation.witness.lines().next() } else { None }
 }

@@ -20,6 +20,7 @@ pub fn command(arguments: &str) -> String {
     spell(Path::new(&program), by_cargo, &(prefix + arguments))
 }
 
+/// Spells the command by the program's path, by its name, or as `cargo run`, whichever the user can copy.
 fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
     let name =
         program.file_stem().map_or_else(|| "stormglass".into(), |name| name.to_string_lossy().into_owned());
@@ -33,14 +34,9 @@ fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
     let has_own_profile = !matches!(profile.as_deref(), Some("debug" | "release"));
     let needs_path = if by_cargo { has_own_profile } else { is_relative };
     if needs_path {
-        return format!(
-            "{} {arguments}",
-            if cfg!(windows) {
-                program.display().to_string()
-            } else {
-                shell_word(&program.to_string_lossy())
-            }
-        );
+        let path = program.to_string_lossy();
+        let path = if cfg!(windows) { path.into_owned() } else { shell_word(&path) };
+        return format!("{path} {arguments}");
     }
     if !by_cargo {
         return format!("{name} {arguments}");

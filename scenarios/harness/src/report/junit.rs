@@ -50,19 +50,11 @@ pub struct SuiteProperty {
 pub(crate) fn junit(overview: &Overview<'_>) -> String {
     let result = overview.result;
     let stories = overview.stories.iter().zip(result.cpu_ms_by_story());
-    let timed =
-        |(story, cpu_ms)| TestCase { time: Duration::from_millis(cpu_ms), ..story_case(overview, story) };
-    let mut cases = Vec::from_iter(stories.map(timed));
-    let without_runs = |suite: &str, name: &str, element, message| TestCase {
-        suite: suite.to_owned(),
-        name: name.to_owned(),
-        problem: Some(CaseProblem {
-            element,
-            message,
-            kind: Verdict::Undecided.to_string(),
-            content: String::new(),
-        }),
-        ..TestCase::default()
+    let mut cases: Vec<_> = stories.map(|(story, cpu_ms)| story_case(overview, story, cpu_ms)).collect();
+    let without_runs = |suite: &str, name: &str, element, message| {
+        let problem =
+            CaseProblem { element, message, kind: Verdict::Undecided.to_string(), content: String::new() };
+        TestCase { suite: suite.into(), name: name.into(), problem: Some(problem), ..TestCase::default() }
     };
     let obstacles = overview.obstacles().join("; ");
     // An extra case reports a problem of the whole campaign, since all its stories may have passed.
@@ -77,7 +69,8 @@ pub(crate) fn junit(overview: &Overview<'_>) -> String {
         cases.push(without_runs("corpus", file, CaseElement::Skipped, why.clone()));
     }
     let mut properties = vec![SuiteProperty { name: "seeds", value: overview.seeds() }];
-    properties.extend(result.plan.shard.map(|it| SuiteProperty { name: "shard", value: it.to_string() }));
+    properties
+        .extend(result.plan.shard.map(|shard| SuiteProperty { name: "shard", value: shard.to_string() }));
     junit_xml(&cases, &properties)
 }
 
@@ -86,23 +79,25 @@ pub fn junit_xml(cases: &[TestCase], properties: &[SuiteProperty]) -> String {
     let mut xml = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned();
     _ = writeln!(xml, "<testsuites name=\"stormglass\" {}>", totals(cases));
     for suite in cases.chunk_by(|one, next| one.suite == next.suite) {
-        let name = text(&suite[0].suite);
+        let name = escape(&suite[0].suite);
         let skipped = count(suite, CaseElement::Skipped);
         _ = writeln!(xml, r#"    <testsuite name="{name}" {} skipped="{skipped}">"#, totals(suite));
         if !properties.is_empty() {
             xml.push_str("        <properties>\n");
             for SuiteProperty { name, value } in properties {
-                _ = writeln!(xml, r#"            <property name="{name}" value="{}"/>"#, text(value));
+                _ = writeln!(xml, r#"            <property name="{name}" value="{}"/>"#, escape(value));
             }
             xml.push_str("        </properties>\n");
         }
-        suite.iter().for_each(|case| case.write(&mut xml));
+        for case in suite {
+            case.write(&mut xml);
+        }
         xml.push_str("    </testsuite>\n");
     }
     xml + "</testsuites>\n"
 }
 
-fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>) -> TestCase {
+fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>, cpu_ms: u64) -> TestCase {
     let tally = story.tally;
     let element = match story.status() {
         OverallStatus::Passed | OverallStatus::OnlyKnownFailures => None,
@@ -112,29 +107,31 @@ fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>) -> TestCase {
             Some(CaseElement::Failure)
         }
     };
-    let unexpected = || story.failures.iter().filter(|it| !it.is_known());
+    let unexpected = || story.failures.iter().filter(|failure| !failure.is_known());
+    let titles: Vec<_> =
+        unexpected().map(|failure| failure.title.clone()).chain(tally.warnings.clone()).collect();
+    let details = unexpected().map(plain_failure).chain(tally.warnings.clone());
     let problem = element.map(|element| CaseProblem {
         element,
-        message: Vec::from_iter(unexpected().map(|it| it.title.clone()).chain(tally.warnings.clone()))
-            .join("; "),
+        message: titles.join("; "),
         kind: tally.verdict().to_string(),
-        content: unexpected().map(plain_failure).chain(tally.warnings.clone()).map(|it| it + "\n").collect(),
+        content: details.map(|text| text + "\n").collect(),
     });
     // Many CI servers do not show properties.
     let mut output = vec![format!("{} (seeds {})", story.counts(), overview.seeds())];
-    output.extend(story.failures.iter().filter(|it| it.is_known()).map(plain_failure));
+    output.extend(story.failures.iter().filter(|failure| failure.is_known()).map(plain_failure));
     output.extend(story.warnings.iter().map(|warning| format!("warning: {warning}")));
     TestCase {
         suite: tally.story.split('/').find(|part| !part.is_empty()).unwrap_or_default().to_owned(),
         name: story.name.to_owned(),
         problem,
         output,
-        ..TestCase::default()
+        time: Duration::from_millis(cpu_ms),
     }
 }
 
 fn count(cases: &[TestCase], element: CaseElement) -> usize {
-    cases.iter().flat_map(|case| &case.problem).filter(|it| it.element == element).count()
+    cases.iter().flat_map(|case| &case.problem).filter(|problem| problem.element == element).count()
 }
 
 /// Returns the attributes that sum up some cases.
@@ -146,7 +143,7 @@ fn totals(cases: &[TestCase]) -> String {
 
 impl TestCase {
     fn write(&self, xml: &mut String) {
-        let [name, suite] = [&self.name, &self.suite].map(|it| text(it));
+        let [name, suite] = [&self.name, &self.suite].map(|plain| escape(plain));
         let time = self.time.as_secs_f64();
         _ = writeln!(xml, r#"        <testcase name="{name}" classname="{suite}" time="{time:.3}">"#);
         if let Some(CaseProblem { element, kind, message, content }) = &self.problem {
@@ -155,21 +152,21 @@ impl TestCase {
                 CaseElement::Error => "error",
                 CaseElement::Skipped => "skipped",
             };
-            let [message, content] = [message, content].map(|it| text(it));
+            let [message, content] = [message, content].map(|plain| escape(plain));
             _ = writeln!(
                 xml,
                 r#"            <{element} message="{message}" type="{kind}">{content}</{element}>"#
             );
         }
         if !self.output.is_empty() {
-            _ = writeln!(xml, "            <system-out>{}</system-out>", text(&self.output.join("\n")));
+            _ = writeln!(xml, "            <system-out>{}</system-out>", escape(&self.output.join("\n")));
         }
         xml.push_str("        </testcase>\n");
     }
 }
 
 /// Escapes a text for XML, and leaves out colours and the characters that XML cannot contain.
-fn text(plain: &str) -> String {
+fn escape(plain: &str) -> String {
     let mut escaped = String::with_capacity(plain.len());
     for c in strip_str(plain).to_string().chars() {
         match c {
@@ -196,7 +193,7 @@ mod tests {
         assert!(xml.contains("<testsuite name=\"kv\" tests=\"1\""), "{xml}");
         assert!(xml.contains("x &lt; 1 &amp; stays"), "{xml}");
         assert!(xml.contains("<testcase name=\"kvonce/y\""), "{xml}");
-        assert_eq!(text("\u{1b}[31mred\u{1b}[0m \u{8}\"a\"\n"), "red &quot;a&quot;\n");
+        assert_eq!(escape("\u{1b}[31mred\u{1b}[0m \u{8}\"a\"\n"), "red &quot;a&quot;\n");
     }
 
     #[test]

@@ -18,6 +18,7 @@ use crate::support::{counted, shell_word};
 /// The number of characters after which a list of seeds ends.
 const SEEDS_WIDTH: usize = 36;
 
+/// A campaign's result, with the sentences and commands that all output formats share.
 pub(crate) struct Overview<'a> {
     pub(crate) result: &'a CampaignResult,
     pub(crate) stories: Vec<StoryOverview<'a>>,
@@ -104,7 +105,7 @@ impl<'a> Overview<'a> {
         let result = self.result;
         let mut lines = Vec::new();
         if !result.missing.is_empty() {
-            let missing = Vec::from_iter(result.missing.iter().map(Shard::to_string));
+            let missing: Vec<_> = result.missing.iter().map(Shard::to_string).collect();
             lines.push(format!("shards are missing: {}", missing.join(", ")));
         }
         for (shard, done) in &result.unfinished {
@@ -126,8 +127,8 @@ impl<'a> Overview<'a> {
     /// Describes the seeds of each story: `0 to 9`, or `from 0` if some of them have not run here.
     pub(crate) fn seeds(&self) -> String {
         let CampaignResult { plan, stories, .. } = self.result;
-        let seeds = plan.seeds.filter(|seeds| stories.iter().all(|it| it.runs == *seeds));
-        match seeds.and_then(|seeds| plan.from.checked_add(seeds.checked_sub(1)?)) {
+        let count = plan.seeds.filter(|count| *count > 0 && stories.iter().all(|tally| tally.runs == *count));
+        match count.and_then(|count| plan.from.checked_add(count - 1)) {
             Some(last) => format!("{} to {last}", plan.from),
             None => format!("from {}", plan.from),
         }
@@ -136,15 +137,13 @@ impl<'a> Overview<'a> {
 
 impl<'a> StoryOverview<'a> {
     pub(crate) fn new(tally: &'a StoryTally, findings: Option<&Path>) -> StoryOverview<'a> {
-        let mut reports = Vec::from_iter(tally.failure_reports());
-        reports.order_by_key(|it| (it.known.is_some(), Reverse(it.runs.map(|runs| runs.count))));
+        let mut reports: Vec<_> = tally.failure_reports().collect();
+        reports.order_by_key(|report| (report.known.is_some(), Reverse(report.runs.map(|runs| runs.count))));
         let mut warnings = tally.warnings.clone();
         warnings.extend(tally.untested_lines().into_iter().filter(|line| !tally.warnings.contains(line)));
         if tally.ended_early > 0 && !tally.known.is_empty() {
-            warnings.push(format!(
-                "{} ended at a failure, before the last checks",
-                counted(tally.ended_early, "run")
-            ));
+            let runs = counted(tally.ended_early, "run");
+            warnings.push(format!("{runs} ended at a failure, before the last checks"));
         }
         warnings.extend(tally.rehearsal_warnings());
         warnings.extend(tested::warnings(&tally.tested, tally.runs));
@@ -152,7 +151,10 @@ impl<'a> StoryOverview<'a> {
             name: &tally.story,
             claim: None,
             tally,
-            failures: reports.into_iter().map(|it| FailureOverview::new(it, tally.runs, findings)).collect(),
+            failures: reports
+                .into_iter()
+                .map(|report| FailureOverview::new(report, tally.runs, findings))
+                .collect(),
             gone: Vec::new(),
             warnings,
         }
@@ -176,6 +178,7 @@ impl<'a> StoryOverview<'a> {
 }
 
 impl<'a> FailureOverview<'a> {
+    /// Describes a failure that some of a story's `runs` runs had. `findings` is the folder of the saved runs.
     pub(super) fn new(report: FailureReport<'a>, runs: u64, findings: Option<&Path>) -> FailureOverview<'a> {
         let mut facts = vec![format!("id {}, in {}", report.failure.identity.id(), rate(&report, runs))];
         facts[0].extend(report.runs.map(|group| seed_list(&group.seeds, group.count)));
@@ -183,9 +186,11 @@ impl<'a> FailureOverview<'a> {
         facts.extend(report.known_rate.map(|rate| threshold(rate, runs)));
         // A full disk may have kept a finding from being saved.
         let samples = report.runs.into_iter().flat_map(|group| &group.findings);
-        let finding = samples.filter_map(|it| Some(findings?.join(&it.file))).find(|path| path.is_file());
-        let best =
-            finding.as_ref().map_or_else(|| report.replay.clone(), |it| shell_word(&it.to_string_lossy()));
+        let finding =
+            samples.filter_map(|sample| Some(findings?.join(&sample.file))).find(|path| path.is_file());
+        let best = finding
+            .as_ref()
+            .map_or_else(|| report.replay.clone(), |path| shell_word(&path.to_string_lossy()));
         // `report.runs` is `None` if only the corpus has the failure.
         let next = match report.failure.verdict {
             Verdict::Safety | Verdict::Liveness if report.runs.is_some() => format!("shrink {best}"),
@@ -211,9 +216,8 @@ impl<'a> FailureOverview<'a> {
 
     /// Names the fault strategies of the runs that had the failure.
     pub(super) fn strategies(&self) -> Option<String> {
-        let names = Vec::from_iter(
-            self.report.runs?.strategies.iter().map(|(name, count)| format!("{name} ({count})")),
-        );
+        let strategies = self.report.runs?.strategies.iter();
+        let names: Vec<_> = strategies.map(|(name, count)| format!("{name} ({count})")).collect();
         (!names.is_empty()).then(|| format!("fault strategies: {}", names.join(", ")))
     }
 
@@ -224,19 +228,23 @@ impl<'a> FailureOverview<'a> {
     /// Returns the facts for a report that shows one run of the failure, with the settings of that run.
     pub(crate) fn report_facts(&self) -> Vec<String> {
         let run = self.report.outcome;
-        let settings = Vec::from_iter(run.settings.iter().map(|(name, value)| format!("{name} = {value}")));
-        let settings =
-            (!settings.is_empty()).then(|| format!("settings of this run: {}", settings.join(", ")));
-        let drawn = settings.into_iter().chain(super::text::conditions(run));
-        self.facts.iter().cloned().chain(drawn).chain(self.finding_line()).collect()
+        let mut facts = self.facts.clone();
+        if !run.settings.is_empty() {
+            let settings: Vec<_> =
+                run.settings.iter().map(|(name, value)| format!("{name} = {value}")).collect();
+            facts.push(format!("settings of this run: {}", settings.join(", ")));
+        }
+        facts.extend(super::text::conditions(run).into_iter().chain(self.finding_line()));
+        facts
     }
 }
 
+/// Says where a failure occurred: in `3 of 100 runs`, or only in `the corpus`.
 pub(super) fn rate(report: &FailureReport<'_>, runs: u64) -> String {
-    report.runs.map_or_else(
-        || "the corpus".to_owned(),
-        |group| format!("{} of {}", group.count, counted(runs, "run")),
-    )
+    match report.runs {
+        Some(group) => format!("{} of {}", group.count, counted(runs, "run")),
+        None => "the corpus".to_owned(),
+    }
 }
 
 /// Lists the lowest of `count` seeds.

@@ -25,11 +25,11 @@ const MAX_ANNOTATIONS: usize = 10;
 /// Returns GitHub workflow commands, one line per failure or warning. GitHub shows them with the change. If there
 /// are more than it shows, the last one says how many were left out.
 pub(crate) fn annotations(overview: &Overview<'_>) -> Vec<String> {
-    let mut lines =
-        Vec::from_iter(overview.obstacles().iter().map(|it| annotation("warning", "Stormglass", it)));
+    let general_warning = |text: &String| annotation("warning", "Stormglass", text);
+    let mut lines: Vec<_> = overview.obstacles().iter().map(general_warning).collect();
     let mut warnings = Vec::new();
     for story in &overview.stories {
-        for failure in story.failures.iter().filter(|it| !it.is_known()) {
+        for failure in story.failures.iter().filter(|failure| !failure.is_known()) {
             let title = match failure.report.runs {
                 Some(_) => format!("{}, seed {}", story.name, failure.report.outcome.seed),
                 None => format!("{}, corpus", story.name),
@@ -38,13 +38,13 @@ pub(crate) fn annotations(overview: &Overview<'_>) -> Vec<String> {
         }
         warnings.extend(story.warnings.iter().map(|warning| annotation("warning", story.name, warning)));
     }
-    warnings.extend(overview.warnings.iter().map(|line| annotation("warning", "Stormglass", line)));
+    warnings.extend(overview.warnings.iter().map(general_warning));
     lines.append(&mut warnings);
     if lines.len() > MAX_ANNOTATIONS {
         let more = lines.len() + 1 - MAX_ANNOTATIONS;
         lines.truncate(MAX_ANNOTATIONS - 1);
-        let text = format!("{more} more failures and warnings are in the log of this step");
-        lines.push(annotation("warning", "Stormglass", &text));
+        lines
+            .push(general_warning(&format!("{more} more failures and warnings are in the log of this step")));
     }
     lines
 }
@@ -73,21 +73,18 @@ pub(crate) fn markdown(overview: &Overview<'_>, limit: usize) -> String {
             let space = if title.starts_with('`') || title.ends_with('`') { " " } else { "" };
             format!("\n## {name}: {quote}{space}{title}{space}{quote}\n{}", block(&text))
         };
-        sections.extend(failures.iter().map(|it| section(&it.title, plain_failure(it))));
-        sections.extend(
-            gone.iter().map(|it| section(&it.title, format!("no longer seen\n{}", it.facts.join("\n")))),
-        );
-        sections.extend(
-            warnings.iter().map(|warning| format!("\n**Warning** for {name}: {}\n", inline(warning))),
-        );
+        sections.extend(failures.iter().map(|failure| section(&failure.title, plain_failure(failure))));
+        for failure in gone {
+            sections.push(section(&failure.title, format!("no longer seen\n{}", failure.facts.join("\n"))));
+        }
+        for warning in warnings {
+            sections.push(format!("\n**Warning** for {name}: {}\n", inline(warning)));
+        }
     }
     sections.extend(overview.warnings.iter().map(|warning| format!("\n**Warning**: {}\n", inline(warning))));
-    for story in stories.iter().filter(|it| it.tally.runs > 0) {
-        sections.push(format!(
-            "\n## What {} tested\n{}",
-            inline(story.name),
-            block(&story.details().join("\n"))
-        ));
+    for story in stories.iter().filter(|story| story.tally.runs > 0) {
+        let details = block(&story.details().join("\n"));
+        sections.push(format!("\n## What {} tested\n{details}", inline(story.name)));
     }
     sections.extend([never_tested(result), schedules(result), events(result), unreached(result)]);
     let (mut text, mut left_out) = (String::new(), 0);
@@ -99,10 +96,8 @@ pub(crate) fn markdown(overview: &Overview<'_>, limit: usize) -> String {
         }
     }
     if left_out > 0 && limit > ROOM_FOR_NOTE {
-        _ = write!(
-            text,
-            "\n{left_out} more sections have no room here; `--markdown FILE` writes all of them.\n"
-        );
+        text +=
+            &format!("\n{left_out} more sections have no room here; `--markdown FILE` writes all of them.\n");
     }
     text
 }
@@ -113,7 +108,7 @@ fn table(overview: &Overview<'_>) -> String {
         format!("# Stormglass: {}\n\n{}. Seeds {}", overview.status(), overview.totals(), overview.seeds());
     text.extend(overview.result.plan.shard.map(|shard| format!(", shard {shard}")));
     text.push_str(".\n");
-    overview.obstacles().iter().for_each(|obstacle| _ = writeln!(text, "\n**{}**", inline(obstacle)));
+    text.extend(overview.obstacles().iter().map(|obstacle| format!("\n**{}**\n", inline(obstacle))));
     text.push_str("\n| story | runs | failed | result | distinct failures |\n");
     text.push_str("| --- | ---: | ---: | --- | ---: |\n");
     for story in &overview.stories {
@@ -158,25 +153,24 @@ fn schedules(result: &CampaignResult) -> String {
     text
 }
 
+/// Puts a heading before the lines of a section, unless there are none.
+fn headed(heading: &str, lines: String) -> String {
+    if lines.is_empty() { lines } else { format!("\n{heading}\n{lines}") }
+}
+
 fn events(result: &CampaignResult) -> String {
-    let mut text = String::new();
-    for (tally, (event, times)) in
-        result.stories.iter().flat_map(|tally| tally.seen.iter().map(move |seen| (tally, seen)))
-    {
-        if text.is_empty() {
-            text.push_str(
-                "\n## Events\n\n| story | event | times | per run |\n| --- | --- | ---: | ---: |\n",
-            );
+    let mut rows = String::new();
+    for tally in &result.stories {
+        for (event, times) in &tally.seen {
+            let rate = match *times as f64 / tally.runs.max(1) as f64 {
+                0.0 => "**never**".to_owned(),
+                rate @ ..0.1 => format!("1 in {:.0}", 1.0 / rate),
+                rate => format!("{rate:.1}"),
+            };
+            _ = writeln!(rows, "| {} | {} | {times} | {rate} |", inline(&tally.story), inline(event));
         }
-        let rate = *times as f64 / tally.runs.max(1) as f64;
-        let rate = match rate {
-            0.0 => "**never**".to_owned(),
-            ..0.1 => format!("1 in {:.0}", 1.0 / rate),
-            _ => format!("{rate:.1}"),
-        };
-        _ = writeln!(text, "| {} | {} | {times} | {rate} |", inline(&tally.story), inline(event));
     }
-    text
+    headed("## Events\n\n| story | event | times | per run |\n| --- | --- | ---: | ---: |", rows)
 }
 
 /// Returns the events that each story did not reach although others of its system did.
@@ -187,29 +181,22 @@ fn unreached(result: &CampaignResult) -> String {
         let events = tally.seen.iter().filter(|(_, times)| **times > 0).map(|(event, _)| event.as_str());
         seen.entry(system(tally)).or_default().extend(events);
     }
-    let lines = result.stories.iter().filter(|tally| !tally.is_untried()).filter_map(|tally| {
-        let elsewhere = seen[&system(tally)].iter().filter(|event| !tally.seen.contains_key(**event));
-        let missing: Vec<&str> = elsewhere.copied().collect();
-        (!missing.is_empty())
-            .then(|| format!("- {}: {}\n", inline(&tally.story), inline(&missing.join("; "))))
-    });
-    let lines: String = lines.collect();
-    let mut text = String::new();
-    if !lines.is_empty() {
-        let title = "Events of other stories of the same system that a story did not reach:";
-        _ = write!(text, "\n{title}\n\n{lines}");
+    let mut lines = String::new();
+    for tally in result.stories.iter().filter(|tally| !tally.is_untried()) {
+        let of_system = seen[&system(tally)].iter().copied();
+        let missing: Vec<&str> = of_system.filter(|event| !tally.seen.contains_key(*event)).collect();
+        if !missing.is_empty() {
+            _ = writeln!(lines, "- {}: {}", inline(&tally.story), inline(&missing.join("; ")));
+        }
     }
-    text
+    headed("Events of other stories of the same system that a story did not reach:\n", lines)
 }
 
 fn never_tested(result: &CampaignResult) -> String {
-    let mut text = String::from_iter(
-        result.coverage.iter().map(|it| format!("\n## Coverage\n\n{}\n", inline(&it.summary()))),
-    );
-    let items = result.never_tested();
-    text.extend((!items.is_empty()).then_some("\n## Never tested\n\n"));
-    items.iter().for_each(|item| _ = writeln!(text, "- {}", inline(&item.to_string())));
-    text
+    let coverage = result.coverage.iter().map(|coverage| inline(&coverage.summary()) + "\n").collect();
+    let items =
+        result.never_tested().iter().map(|item| format!("- {}\n", inline(&item.to_string()))).collect();
+    headed("## Coverage\n", coverage) + &headed("## Never tested\n", items)
 }
 
 #[cfg(test)]

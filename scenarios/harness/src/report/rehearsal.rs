@@ -10,7 +10,7 @@ const MARGIN: usize = 9;
 
 /// Returns a line or two for each step, and the executed files.
 pub(crate) fn transcript(run: &RunResult) -> String {
-    let mut text = String::from_iter(run.examination.transcript.iter().map(step));
+    let mut text = run.examination.transcript.iter().map(step).collect::<String>();
     text.extend(run.examination.executed.iter().map(|path| format!("  executed {}\n", printable(path))));
     text
 }

@@ -38,7 +38,9 @@ pub(crate) fn opening(plan: &CampaignPlan, plural: &str) -> String {
     text.extend(plan.cpu_budget_ms.map(|time| format!(", for up to {} of CPU time", millis(time))));
     text.extend(plan.bug.as_ref().map(|bug| format!(", bug {bug}")));
     text.extend(plan.settings.iter().map(|(name, value)| format!(", {name} = {value}")));
-    text.extend((!is_default(&plan.schedule)).then(|| format!(", schedule {}", plan.schedule)));
+    if !is_default(&plan.schedule) {
+        text += &format!(", schedule {}", plan.schedule);
+    }
     text.extend(plan.shard.map(|shard| format!(", shard {shard}")));
     printable(&text)
 }
@@ -46,44 +48,43 @@ pub(crate) fn opening(plan: &CampaignPlan, plural: &str) -> String {
 impl Overview<'_> {
     /// Returns the stories with their failures, and all warnings.
     pub(crate) fn summary(&self, detail: SummaryDetail) -> String {
-        let names_checks = self.stories.len() <= MAX_DETAILED;
-        // In a long list, stories that did not run and have nothing to report are only counted.
-        let is_blank = |it: &&StoryOverview<'_>| {
-            !names_checks
-                && !detail.is_verbose
-                && it.tally.is_untried()
-                && it.gone.is_empty()
-                && it.warnings.is_empty()
-        };
-        let shown = self.stories.iter().filter(|it| !is_blank(it));
-        let mut text = String::from_iter(shown.map(|it| it.summary(detail, names_checks)));
-        if let count @ 1.. = self.stories.iter().filter(is_blank).count() {
-            text += &format!("not run: {count} of {} (-v lists them)\n", self.stories.len());
+        let is_short = self.stories.len() <= MAX_DETAILED;
+        let (mut text, mut not_run) = (String::new(), 0);
+        for story in &self.stories {
+            // In a long list, stories that did not run and have nothing to report are only counted.
+            let is_blank = story.tally.is_untried() && story.gone.is_empty() && story.warnings.is_empty();
+            if is_blank && !is_short && !detail.is_verbose {
+                not_run += 1;
+            } else {
+                text += &story.summary(detail, is_short);
+            }
+        }
+        if not_run > 0 {
+            text += &format!("not run: {not_run} of {} (-v lists them)\n", self.stories.len());
         }
         if detail.is_verbose {
             text += &schedules(&self.result.stories);
         }
-        if detail.suggests_known {
+        if detail.suggests_known && self.result.plan.bug.is_none() {
             text += &self.known_lines();
         }
-        text.extend(self.result.coverage.iter().map(|it| line(&format!("coverage: {}", it.summary()), 0)));
+        if let Some(coverage) = &self.result.coverage {
+            text += &line(&format!("coverage: {}", coverage.summary()), 0);
+        }
         text += &self.never_tested(detail);
-        text.extend(self.warnings.iter().chain(&self.obstacles()).map(|it| warning(it, 0)));
+        text.extend(self.warnings.iter().chain(&self.obstacles()).map(|text| warning(text, 0)));
         text
     }
 
     /// Returns the commands to run next, and the line with the result.
     pub(crate) fn ending(&self) -> String {
-        let unexpected = self.failures().filter(|it| !it.is_known());
+        let unexpected = self.failures().filter(|failure| !failure.is_known());
         // Prefer the command for a failed run to that for an undecided one.
-        let next = unexpected
-            .min_by_key(|it| !it.report.failure.verdict.is_failure())
-            .and_then(|it| it.next.as_ref());
-        let mut text = String::from_iter(
-            self.rehearse.as_ref().or(next).map(|next| format!("next: {}\n", printable(next).cyan())),
-        );
+        let worst = unexpected.min_by_key(|failure| !failure.report.failure.verdict.is_failure());
+        let next = self.rehearse.as_ref().or(worst.and_then(|failure| failure.next.as_ref()));
+        let mut text = next.map(|next| format!("next: {}\n", printable(next).cyan())).unwrap_or_default();
         text.extend(self.resume.as_ref().map(|resume| format!("resume: {}\n", resume.cyan())));
-        let corpus = self.corpus.as_ref().map(|it| format!("; corpus: {it}")).unwrap_or_default();
+        let corpus = self.corpus.as_ref().map(|corpus| format!("; corpus: {corpus}")).unwrap_or_default();
         let mut took = String::new();
         if let Some(times) = self.timer.map(|timer| timer.read()) {
             took = format!("; took {}", real_time(times.real));
@@ -96,7 +97,7 @@ impl Overview<'_> {
 
     /// Returns the numbers of passed and failed runs, and of distinct failures.
     pub(crate) fn totals(&self) -> String {
-        match self.failures().filter(|it| it.report.failure.verdict.is_failure()).count() {
+        match self.failures().filter(|failure| failure.report.failure.verdict.is_failure()).count() {
             0 => self.counts().to_string(),
             distinct => format!("{}; {}", self.counts(), counted(distinct as u64, "distinct failure")),
         }
@@ -109,65 +110,68 @@ impl Overview<'_> {
             return String::new();
         }
         if detail.is_verbose {
-            return items
-                .iter()
-                .fold("never tested:\n".to_owned(), |text, it| text + &line(&it.to_string(), 2));
+            let lines: String = items.iter().map(|item| line(&item.to_string(), 2)).collect();
+            return format!("never tested:\n{lines}");
         }
-        let assertions = items.iter().map(|it| Some(format!("\"{}\"", it.assertion()?)));
-        if let Some(names) = assertions.collect::<Option<Vec<_>>>().filter(|_| self.stories.len() == 1) {
-            return line(&first_that_fit("not reached: ", &names, WIDTH).replace('\n', " "), 0);
-        }
-        let titles = Vec::from_iter(
-            items.iter().map(|it| if self.stories.len() > 1 { it.to_string() } else { it.title() }),
-        );
-        line(&first_that_fit("never tested: ", &titles, WIDTH).replace('\n', " "), 0)
+        // This is `None` unless every item is an assertion.
+        let assertions: Option<Vec<_>> =
+            items.iter().map(|item| Some(format!("\"{}\"", item.assertion()?))).collect();
+        let (label, names) = match (assertions, self.stories.len()) {
+            (Some(assertions), 1) => ("not reached: ", assertions),
+            (_, 0 | 1) => ("never tested: ", items.iter().map(|item| item.title()).collect()),
+            _ => ("never tested: ", items.iter().map(|item| item.to_string()).collect()),
+        };
+        line(&first_that_fit(label, &names, WIDTH).replace('\n', " "), 0)
     }
 
-    /// Suggests a line of the `--known` file for each unlisted failure, unless a bug was planted.
+    /// Suggests a line of the `--known` file for each failure that it does not list.
     fn known_lines(&self) -> String {
-        let plan = &self.result.plan;
         let mut lines = String::new();
-        for tally in self.result.stories.iter().filter(|_| plan.bug.is_none()) {
-            for report in tally.failure_reports().filter(|it| it.known.is_none() && it.rejection.is_none()) {
-                if let Some((runs, id)) = report.runs.zip(report.failure.listable_ids().next()) {
-                    let rate = FailureRate { failed: runs.count, runs: tally.runs };
-                    lines += &format!("  {id} {rate} {}: REASON\n", printable(&tally.story));
-                    // The next campaign runs all its seeds, even if this one has stopped at the failure.
-                    let planned = plan.seeds.unwrap_or(tally.runs).min(u32::MAX.into());
-                    lines += &format!("  # {}\n", threshold(rate, planned));
-                }
+        for tally in &self.result.stories {
+            for report in
+                tally.failure_reports().filter(|report| report.known.is_none() && report.rejection.is_none())
+            {
+                let (Some(runs), Some(id)) = (report.runs, report.failure.listable_ids().next()) else {
+                    continue;
+                };
+                let rate = FailureRate { failed: runs.count, runs: tally.runs };
+                lines += &format!("  {id} {rate} {}: REASON\n", printable(&tally.story));
+                // The next campaign runs all its seeds, even if this one has stopped at the failure.
+                let planned = self.result.plan.seeds.unwrap_or(tally.runs).min(u32::MAX.into());
+                lines += &format!("  # {}\n", threshold(rate, planned));
             }
         }
-        if lines.is_empty() {
-            lines
-        } else {
-            format!("To accept an open bug, add its line to the --known file:\n{lines}")
+        if !lines.is_empty() {
+            lines.insert_str(0, "To accept an open bug, add its line to the --known file:\n");
         }
+        lines
     }
 }
 
 impl StoryOverview<'_> {
     /// Returns the story's verdict, failures and warnings.
-    fn summary(&self, detail: SummaryDetail, names_checks: bool) -> String {
+    fn summary(&self, detail: SummaryDetail, lists_checks: bool) -> String {
         let mut text = verdict_line(self.name, self.status(), &self.activity());
         if detail.is_verbose {
             text.extend(self.claim.map(|claim| line(&format!("claim: {claim}"), 2)));
-            text.extend(self.details().iter().map(|it| line(it, 2)));
-        } else if names_checks {
+            text.extend(self.details().iter().map(|text| line(text, 2)));
+        } else if lists_checks {
             let errors = brief_error_lines(&self.tally.tested);
-            text.extend(self.checked().iter().chain(&errors).map(|it| unwrapped_line(it)));
+            text.extend(self.checked().iter().chain(&errors).map(|text| format!("  {}\n", printable(text))));
         }
         for failure in &self.failures {
             // A failure without runs comes only from the corpus.
-            let label =
-                failure.report.runs.map_or_else(|| "still fails:".to_owned(), |it| format!("{} ×", it.count));
+            let label = failure
+                .report
+                .runs
+                .map_or_else(|| "still fails:".to_owned(), |runs| format!("{} ×", runs.count));
             text += &failure.summary(&label, detail);
             text.extend(
                 failure.report.kept.iter().map(|run| format!("    in the corpus: {}\n", printable(run))),
             );
         }
-        text.extend(self.gone.iter().map(|it| it.summary("no longer seen:", detail)));
-        text.extend(self.warnings.iter().map(|it| warning(it, 2)));
+        text.extend(self.gone.iter().map(|failure| failure.summary("no longer seen:", detail)));
+        text.extend(self.warnings.iter().map(|text| warning(text, 2)));
         text
     }
 
@@ -176,20 +180,22 @@ impl StoryOverview<'_> {
         let tested = &self.tally.tested;
         let faults = tested.faults.values().sum();
         let answered = tested.before_storm.ok + tested.during_storm.ok + tested.after_storm.ok;
+        let actions = tested.actions.values().map(|counts| counts.ok).sum();
         let mut parts = vec![counted(self.tally.runs, "run")];
-        parts.extend((faults > 0).then(|| counted(faults, "fault")));
-        let actions = tested.actions.values().map(|it| it.ok).sum();
-        parts.extend((actions > 0).then(|| counted(actions, "action")));
-        parts.extend((answered > 0).then(|| counted(answered, "completed operation")));
+        for (count, noun) in [(faults, "fault"), (actions, "action"), (answered, "completed operation")] {
+            if count > 0 {
+                parts.push(counted(count, noun));
+            }
+        }
         parts.join(", ")
     }
 
     /// Names as many of the checks that ran as fit on a line, or else quotes the story's claim.
     fn checked(&self) -> Option<String> {
-        let checks = Vec::from_iter(self.tally.tested.checks.keys().cloned());
+        let checks: Vec<_> = self.tally.tested.checks.keys().cloned().collect();
         if checks.is_empty() {
-            let claim = self.claim.filter(|_| self.tally.fully_checked_runs() > 0)?;
-            return Some(format!("checked: \"{claim}\""));
+            let claim = self.claim?;
+            return (self.tally.fully_checked_runs() > 0).then(|| format!("checked: \"{claim}\""));
         }
         Some(first_that_fit("checked: ", &checks, WIDTH - 2))
     }
@@ -198,19 +204,15 @@ impl StoryOverview<'_> {
 impl FailureOverview<'_> {
     fn summary(&self, label: &str, detail: SummaryDetail) -> String {
         let mut text = line(&format!("{label} {}", self.title), 2);
-        let strategies = self.strategies().filter(|_| detail.is_verbose);
+        let strategies = if detail.is_verbose { self.strategies() } else { None };
         text.extend(self.facts.iter().chain(&strategies).map(|fact| line(fact, 4)));
-        text.extend(self.finding_line().map(|it| format!("    {}\n", printable(&it))));
+        text.extend(self.finding_line().map(|line| format!("    {}\n", printable(&line))));
         text
     }
 }
 
 fn line(text: &str, indent: usize) -> String {
     wrapped(&printable(text), indent) + "\n"
-}
-
-fn unwrapped_line(text: &str) -> String {
-    format!("  {}\n", printable(text))
 }
 
 fn warning(text: &str, indent: usize) -> String {
@@ -232,7 +234,9 @@ fn schedules(tallies: &[StoryTally]) -> String {
     let mut text = "schedules of all runs:\n".to_owned();
     for (schedule, ScheduleShare { runs, found, alone, .. }) in shares {
         text += &format!("  {schedule}: {}, {}", counted(runs, "run"), counted(found, "distinct failure"));
-        text.extend((alone > 0).then(|| format!(" ({alone} found by no other schedule)")));
+        if alone > 0 {
+            text += &format!(" ({alone} found by no other schedule)");
+        }
         text.push('\n');
     }
     text

@@ -23,64 +23,54 @@ const MAX_ERROR_LINE: usize = 160;
 /// The maximum number of servers whose requests are printed.
 const MAX_SERVERS: usize = 7;
 
-/// Formats what the runs tested as indented lines: the injected faults, the client operations and
-/// any unsupported Linux features.
+/// Formats all details and warnings as indented lines.
 pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
     indented(detail_lines(tested).into_iter().chain(warning_lines(tested, runs)))
 }
 
 /// Formats only the checks, faults, operations and warnings.
 pub(crate) fn brief_lines(tested: &Tested, runs: u64) -> String {
-    let checks = Vec::from_iter(tested.checks.keys().map(String::as_str));
-    let checked = (!checks.is_empty()).then(|| format!("checked: {}", checks.join("; ")));
+    let mut lines = Vec::new();
+    if !tested.checks.is_empty() {
+        lines.push(format!("checked: {}", tested.checks.keys().cloned().collect::<Vec<_>>().join("; ")));
+    }
     let phases = [tested.before_storm, tested.during_storm, tested.after_storm];
     let sum = |count: fn(&Operations) -> u64| phases.iter().map(count).sum::<u64>();
-    let operations = match [sum(|it| it.ok), sum(|it| it.failed), sum(|it| it.unknown)] {
+    let operations = match [sum(|phase| phase.ok), sum(|phase| phase.failed), sum(|phase| phase.unknown)] {
         [0, 0, 0] => "none recorded".to_owned(),
         [ok, failed, unknown] => format!("{ok} ok, {failed} failed, {unknown} unknown"),
     };
-    let [faults, _] = activity_lines(tested);
-    indented(
-        checked
-            .into_iter()
-            .chain([format!("{faults}; operations: {operations}")])
-            .chain(brief_error_lines(tested))
-            .chain(warning_lines(tested, runs)),
-    )
+    lines.push(format!("{}; operations: {operations}", faults_line(tested)));
+    indented(lines.into_iter().chain(brief_error_lines(tested)).chain(warning_lines(tested, runs)))
 }
 
 fn indented(lines: impl Iterator<Item = String>) -> String {
     lines.map(|line| wrapped(&printable(&line), 2) + "\n").collect()
 }
 
-/// Returns a line for the faults, and one for the operations.
-fn activity_lines(tested: &Tested) -> [String; 2] {
-    let list = |parts: Vec<String>, joint, empty: &str| {
-        if parts.is_empty() { empty.into() } else { parts.join(joint) }
-    };
-    let faults =
-        list(tested.faults.iter().map(|(kind, number)| counted(*number, kind)).collect(), ", ", "none");
-    let has_storm = [tested.during_storm, tested.after_storm] != [Operations::default(); 2];
-    let phase = |when: &str, Operations { ok, failed, unknown }| {
-        format!("{when}{ok} ok, {failed} failed, {unknown} unknown")
-    };
-    let mut operations = Vec::new();
-    if tested.before_storm != Operations::default() {
-        operations.push(phase(if has_storm { "before the storm " } else { "" }, tested.before_storm));
+fn faults_line(tested: &Tested) -> String {
+    let faults: Vec<_> = tested.faults.iter().map(|(kind, number)| counted(*number, kind)).collect();
+    let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
+    format!("faults: {faults}; {}", counted(tested.restarts, "restart"))
+}
+
+fn operations_line(tested: &Tested) -> String {
+    let phases = [tested.before_storm, tested.during_storm, tested.after_storm];
+    let [before, during, after] = phases
+        .map(|Operations { ok, failed, unknown }| format!("{ok} ok, {failed} failed, {unknown} unknown"));
+    match phases.map(|phase| phase != Operations::default()) {
+        [false, false, false] => "operations: none recorded".to_owned(),
+        [true, false, false] => format!("operations: {before}"),
+        [false, ..] => format!("operations: in the storm {during}; after it {after}"),
+        [true, ..] => {
+            format!("operations: before the storm {before}; in the storm {during}; after it {after}")
+        }
     }
-    if has_storm {
-        operations
-            .extend([phase("in the storm ", tested.during_storm), phase("after it ", tested.after_storm)]);
-    }
-    [
-        format!("faults: {faults}; {}", counted(tested.restarts, "restart")),
-        format!("operations: {}", list(operations, "; ", "none recorded")),
-    ]
 }
 
 /// Returns the lines about the runs' faults, operations, servers, actions, checks, errors and exits.
 pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
-    let mut lines = Vec::from(activity_lines(tested));
+    let mut lines = vec![faults_line(tested), operations_line(tested)];
     lines.extend(servers_line(tested));
     lines.extend(tested.actions.iter().take(MAX_LINES).map(|(name, counts)| action_line(name, *counts)));
     lines.extend(listed(&tested.checks, &times).map(|check| format!("checked: {check}")));
@@ -112,7 +102,7 @@ pub(super) fn brief_error_lines(tested: &Tested) -> Vec<String> {
     let of_programs = all.iter().filter(|error| !error.is_of_simulator);
     let shown =
         of_programs.clone().take(MAX_BRIEF_ERRORS).chain(all.iter().find(|error| error.is_of_simulator));
-    let mut lines = Vec::from_iter(shown.map(|error| without_middle(&error_line(error), MAX_ERROR_LINE)));
+    let mut lines: Vec<_> = shown.map(|error| without_middle(&error_line(error), MAX_ERROR_LINE)).collect();
     if let omitted @ 1.. = of_programs.count().saturating_sub(MAX_BRIEF_ERRORS) {
         lines.push(format!("--verbose shows {}", counted(omitted as u64, "more error")));
     }
@@ -126,10 +116,13 @@ fn servers_line(tested: &Tested) -> Option<String> {
     if omitted > 0 {
         servers.order_by_key(|(_, outcomes)| outcomes.ok);
     }
-    let describe =
-        |(name, it): &(&String, &Operations)| format!("{name} {}/{}/{}", it.ok, it.failed, it.unknown);
-    let mut parts = Vec::from_iter(servers.iter().take(MAX_SERVERS).map(describe));
-    parts.extend((omitted > 0).then(|| format!("and {omitted} with more answers")));
+    let mut parts = Vec::new();
+    for (name, Operations { ok, failed, unknown }) in servers.iter().take(MAX_SERVERS) {
+        parts.push(format!("{name} {ok}/{failed}/{unknown}"));
+    }
+    if omitted > 0 {
+        parts.push(format!("and {omitted} with more answers"));
+    }
     (servers.len() > 1).then(|| format!("requests (ok/failed/unknown): {}", parts.join(", ")))
 }
 
@@ -145,9 +138,8 @@ fn times(count: u64) -> String {
 fn listed(counts: &BTreeMap<String, u64>, suffix: &dyn Fn(u64) -> String) -> std::vec::IntoIter<String> {
     let mut sorted = Vec::from_iter(counts);
     sorted.order_by_key(|(_, count)| Reverse(**count));
-    let mut lines = Vec::from_iter(
-        sorted.iter().take(MAX_LINES).map(|(text, count)| format!("{text}{}", suffix(**count))),
-    );
+    sorted.truncate(MAX_LINES);
+    let mut lines: Vec<_> = sorted.iter().map(|(text, count)| format!("{text}{}", suffix(**count))).collect();
     if counts.len() > MAX_LINES {
         lines.push(format!("{} more are in the output of --json", counts.len() - MAX_LINES));
     }
@@ -165,7 +157,7 @@ pub(crate) fn notes(tested: &Tested, runs: u64) -> Vec<String> {
 /// unsupported Linux features.
 pub(super) fn warnings(tested: &Tested, runs: u64) -> Vec<String> {
     let exits = listed(&tested.unexplained_exits, &times);
-    notes(tested, runs).into_iter().chain(exits).chain(absent_line(tested)).collect()
+    notes(tested, runs).into_iter().chain(exits).chain(unsupported_line(tested)).collect()
 }
 
 fn warning_lines(tested: &Tested, runs: u64) -> impl Iterator<Item = String> {
@@ -198,10 +190,9 @@ pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
         lines.push(format!("slowest recovery after the faults: {}", time(tally.slowest_convergence_ns)));
     }
     for (name, values) in tally.tested.exercised.settings.iter().chain(&tally.tested.exercised.conditions) {
-        let counts = Vec::from_iter(
-            values.iter().map(|(value, it)| format!("{value} ({} of {})", it.failed, it.runs)),
-        );
-        lines.push(format!("failed runs by {name}: {}", counts.join(", ")));
+        let counts =
+            values.iter().map(|(value, count)| format!("{value} ({} of {})", count.failed, count.runs));
+        lines.push(format!("failed runs by {name}: {}", counts.collect::<Vec<_>>().join(", ")));
     }
     if let starts @ 1.. = tally.tested.shared_starts.len() {
         let bound = if starts == Tested::MAX_STARTS { "at least " } else { "" };
@@ -211,8 +202,8 @@ pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
 }
 
 /// Returns the line about the features of Linux that programs asked for and did not get, if there are any.
-fn absent_line(tested: &Tested) -> Option<String> {
-    let features = Vec::from_iter(tested.absent.keys().map(|feature| printable(feature)));
+fn unsupported_line(tested: &Tested) -> Option<String> {
+    let features: Vec<_> = tested.absent.keys().map(|feature| printable(feature)).collect();
     (!features.is_empty())
         .then(|| format!("unsupported, as in a kernel without them: {}", features.join(", ")))
 }

@@ -2,7 +2,7 @@
 
 use owo_colors::{OwoColorize, Style};
 
-use super::headlines::{event, failing_operation};
+use super::headlines::{failing_operation, witness_as_headline};
 use super::{command, title, witness};
 use crate::outcome::result::run_name;
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Verdict, ViolationKind as Kind};
@@ -40,14 +40,12 @@ pub(crate) fn verdict(outcome: &RunResult, is_verbose: bool) -> String {
     let name = run_name(outcome);
     let fits = name.chars().count() + ": ".len() + result.chars().count() <= WIDTH;
     let result = if fits { format!(" {result}") } else { format!("\n{}", wrapped(&result, 2)) };
-    let reason = outcome.inconclusive.iter().filter(|_| outcome.violation().is_none());
-    let lines = evidence(outcome).into_iter().chain(reason.map(|reason| format!("inconclusive: {reason}")));
-    format!(
-        "{}:{}{}",
-        name.bold(),
-        result.style(style),
-        indented(lines.chain(settings(outcome, is_verbose)).chain(conditions(outcome)))
-    )
+    let mut lines = evidence(outcome);
+    if let (None, Some(reason)) = (outcome.violation(), &outcome.inconclusive) {
+        lines.push(format!("inconclusive: {reason}"));
+    }
+    lines.extend(settings(outcome, is_verbose).into_iter().chain(conditions(outcome)));
+    format!("{}:{}{}", name.bold(), result.style(style), indented(&lines))
 }
 
 fn ending(verdict: &str, outcome: &RunResult) -> String {
@@ -57,61 +55,55 @@ fn ending(verdict: &str, outcome: &RunResult) -> String {
 
 /// Returns the lines of the witness that the headline does not have, each indented after a line break.
 pub fn details(outcome: &RunResult) -> String {
-    let drawn = [settings(outcome, false), conditions(outcome)].map(|line| outcome.violation().and(line));
-    indented(evidence(outcome).into_iter().chain(drawn.into_iter().flatten()))
+    let mut lines = evidence(outcome);
+    if outcome.violation().is_some() {
+        lines.extend(settings(outcome, false).into_iter().chain(conditions(outcome)));
+    }
+    indented(&lines)
 }
 
-/// Puts each line after a line break, and wraps it unless it is the output of a program.
-fn indented(lines: impl Iterator<Item = String>) -> String {
-    let line = |line: String| match line.starts_with("| ") {
-        true => format!("\n  {line}"),
+/// Puts each line after a line break, and wraps it unless it is the output of a program, which begins with `| `.
+fn indented(lines: &[String]) -> String {
+    let indent = |line: String| {
         // A long list, such as the states of all servers, gets a line for each item.
-        false
-            if line.chars().count() > WIDTH
-                && line.matches("; ").count() > 1
-                && !line.contains(['"', '`']) =>
-        {
+        let is_list = line.matches("; ").count() > 1 && !line.contains(['"', '`']);
+        if line.starts_with("| ") {
+            format!("\n  {line}")
+        } else if is_list && line.chars().count() > WIDTH {
             format!("\n{}", wrapped(&line.replace("; ", ";\n    "), 2))
+        } else {
+            format!("\n{}", wrapped(&line, 2))
         }
-        false => format!("\n{}", wrapped(&line, 2)),
     };
-    lines.map(|text| line(printable(&text))).collect()
+    lines.iter().map(|line| indent(printable(line))).collect()
 }
 
+/// Returns the lines below the headline of a failure: its cause, its witness, clues, and the run's other failures.
 fn evidence(outcome: &RunResult) -> Vec<String> {
     let Some(violation) = outcome.violation() else { return Vec::new() };
-    // `event` returns the witness's first line if the headline says what happened instead of the claim.
-    let has_headline = event(violation, outcome.profile).is_some();
-    let lines = failed_tests(outcome).into_iter().chain(witness(violation)).skip(usize::from(has_headline));
-    let others = other_failures(outcome).map(|title| format!("also: {title}"));
-    let clues = outcome.clues.iter().filter(|clue| clue.is_relevant);
-    let clues =
-        clues.flat_map(|clue| [format!("clue:    {}", clue.what), format!("         {}", clue.since)]);
-    let cause = outcome.failures.first().and_then(failing_operation);
-    cause
-        .into_iter()
-        .chain(lines)
-        .chain(clues)
-        .chain(others)
-        .chain(super::file_system_line(outcome))
-        .collect()
+    let mut lines: Vec<_> = outcome.failures.first().and_then(failing_operation).into_iter().collect();
+    let lines_in_headline = usize::from(witness_as_headline(violation, outcome.profile).is_some());
+    lines.extend(failed_tests(outcome).into_iter().chain(witness(violation)).skip(lines_in_headline));
+    for clue in outcome.clues.iter().filter(|clue| clue.is_relevant) {
+        lines.extend([format!("clue:    {}", clue.what), format!("         {}", clue.since)]);
+    }
+    lines.extend(other_failures(outcome).map(|title| format!("also: {title}")));
+    lines.extend(super::file_system_line(outcome));
+    lines
 }
 
 /// Returns the title of each failure that the first violation does not describe.
 pub(crate) fn other_failures(outcome: &RunResult) -> impl Iterator<Item = String> {
-    outcome
-        .failures
-        .iter()
-        .filter(|it| Some(&it.violation) != outcome.violation())
-        .map(|failure| title(failure, outcome) + if outcome.rules.knows(failure) { " (known)" } else { "" })
+    let others = outcome.failures.iter().filter(|failure| Some(&failure.violation) != outcome.violation());
+    others.map(|failure| title(failure, outcome) + if outcome.rules.knows(failure) { " (known)" } else { "" })
 }
 
 /// Returns a line with the name and assertion of each failed test of the first violation, up to `MAX_TESTS`. Only the
 /// run of a story file has such lines.
 fn failed_tests(outcome: &RunResult) -> Vec<String> {
-    let own = outcome.failures.iter().filter(|it| Some(&it.violation) == outcome.violation());
-    let tests = own.filter(|it| {
-        matches!(it.identity, FailureSignature::Test { .. }) && outcome.profile == StoryKind::StoryFile
+    let own = outcome.failures.iter().filter(|failure| Some(&failure.violation) == outcome.violation());
+    let tests = own.filter(|failure| {
+        matches!(failure.identity, FailureSignature::Test { .. }) && outcome.profile == StoryKind::StoryFile
     });
     tests.take(MAX_TESTS).map(|test| title(test, outcome)).collect()
 }
@@ -125,10 +117,10 @@ pub(crate) fn label(outcome: &RunResult) -> String {
             outcome.verdict.to_string().to_uppercase()
         };
     };
-    let is_event = event(violation, outcome.profile).is_some();
+    let quotes_witness = witness_as_headline(violation, outcome.profile).is_some();
     match (violation.kind(), *verdict) {
-        (_, Verdict::Undecided) if is_event => "UNDECIDED",
-        _ if is_event => "FAILED",
+        (_, Verdict::Undecided) if quotes_witness => "UNDECIDED",
+        _ if quotes_witness => "FAILED",
         (Kind::Linearizable, Verdict::Safety) => "NOT LINEARIZABLE",
         (Kind::Converges, _) => "TIMEOUT",
         (Kind::Harness, _) => "BROKEN",
@@ -150,10 +142,10 @@ pub fn headline(outcome: &RunResult) -> String {
     let time =
         outcome.digest.map(|_| format!(" after {} (simulated)", span(outcome.at()))).unwrap_or_default();
     let claim = cut(&without_runs(&violation.claim), 200);
-    let what = match (event(violation, outcome.profile), violation.kind()) {
-        (Some(event), _) => {
+    let what = match (witness_as_headline(violation, outcome.profile), violation.kind()) {
+        (Some(first_line), _) => {
             let test = failed_tests(outcome).into_iter().next();
-            return format!("{label}: {}{node}{time}", test.as_deref().unwrap_or(event));
+            return format!("{label}: {}{node}{time}", test.as_deref().unwrap_or(first_line));
         }
         (_, Kind::Converges) => return format!("{label}{node}{time}, waiting until {claim}"),
         (_, Kind::Harness) => format!("expected that {claim}"),
@@ -172,12 +164,13 @@ fn settings(outcome: &RunResult, is_verbose: bool) -> Option<String> {
         0 => None,
         count if count > MAX_SETTINGS && !is_verbose => outcome
             .violation()
-            .map(|_| format!("settings: {count} drawn from the seed; `replay -v` lists them")),
+            .is_some()
+            .then(|| format!("settings: {count} drawn from the seed; `replay -v` lists them")),
         _ => Some(format!("settings: {}", Vec::from_iter(outcome.settings.iter().map(setting)).join(", "))),
     }
 }
 
-/// Returns the line with those conditions of a run that are not the plain ones.
+/// Returns the line with a run's *conditions*, such as the load that its seed drew, unless all have their defaults.
 pub(super) fn conditions(outcome: &RunResult) -> Option<String> {
     Condition::describe_all(&outcome.conditions).map(|text| format!("conditions: {text}"))
 }

@@ -12,7 +12,7 @@ const CLAUSES: usize = 5;
 const LINES: usize = 30;
 const LINES_OF_STACKS: usize = 200;
 
-/// Returns the lines of a witness, the most important one first.
+/// Returns the lines of a violation's *witness*, the text that shows what went wrong, the most important one first.
 pub(crate) fn witness(violation: &Violation) -> Vec<String> {
     // These are the checks whose witnesses print values. Others give advice, or are the program's own words.
     let has_values = matches!(

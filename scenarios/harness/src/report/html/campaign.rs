@@ -17,7 +17,7 @@ use crate::support::real_time;
 /// The input for a campaign's HTML overview, which links to the reports of its failures.
 pub(crate) struct CampaignPage<'a> {
     pub(crate) overview: &'a Overview<'a>,
-    /// Maps a failure's `replay` arguments to the file name of its HTML report.
+    /// Returns the file name of a failure's HTML report, if it has one.
     pub(crate) page_of: &'a dyn Fn(&FailureReport<'_>) -> Option<String>,
 }
 
@@ -48,6 +48,7 @@ struct StoryData<'a> {
     undecided: u64,
     inconclusive: u64,
     failures: Vec<FailureData>,
+    /// The failures that only an earlier campaign had.
     gone: Vec<FailureData>,
     /// What the runs have tested, a line for each subject.
     coverage: Vec<String>,
@@ -77,7 +78,9 @@ impl CampaignPage<'_> {
         let took = overview.timer.map(|timer| timer.read());
         let cpu = took.map_or(Duration::from_millis(result.cpu_ms), |took| took.cpu);
         about.extend(took.map(|took| format!("took {}", real_time(took.real))));
-        about.extend((!cpu.is_zero()).then(|| format!("{} of CPU time", real_time(cpu))));
+        if !cpu.is_zero() {
+            about.push(format!("{} of CPU time", real_time(cpu)));
+        }
         about.extend(result.plan.shard.map(|shard| format!("shard {shard} of the campaign")));
         about.extend(result.plan.bug.as_ref().map(|bug| format!("planted bug {bug}")));
         about.push(format!("Stormglass {}", result.plan.stormglass));
@@ -95,24 +98,23 @@ impl CampaignPage<'_> {
         document::page("Stormglass campaign", &data, document::ReportKind::Campaign)
     }
 
+    fn failure(&self, overview: &FailureOverview<'_>) -> FailureData {
+        let FailureReport { failure, outcome, .. } = overview.report;
+        FailureData {
+            status: overview.change,
+            facts: overview.report_facts(),
+            headline: match failure.identity {
+                FailureSignature::Check { .. } => report::headline(&outcome.focused_on(failure)),
+                _ => overview.title.clone(),
+            },
+            witness: report::witness(&failure.violation).join("\n"),
+            page: (self.page_of)(&overview.report),
+            replay: overview.replays[0].clone(),
+        }
+    }
+
     fn story<'a>(&'a self, story: &'a StoryOverview<'a>) -> StoryData<'a> {
         let tally = story.tally;
-        let failure = |overview: &FailureOverview<'_>| {
-            let FailureOverview { report: failure, title, change, replays, .. } = overview;
-            FailureData {
-                status: *change,
-                facts: overview.report_facts(),
-                headline: match failure.failure.identity {
-                    FailureSignature::Check { .. } => {
-                        report::headline(&failure.outcome.focused_on(failure.failure))
-                    }
-                    _ => title.clone(),
-                },
-                witness: report::witness(&failure.failure.violation).join("\n"),
-                page: (self.page_of)(failure),
-                replay: replays[0].clone(),
-            }
-        };
         let counts = story.counts();
         StoryData {
             name: story.name,
@@ -128,8 +130,8 @@ impl CampaignPage<'_> {
             failed: counts.failed,
             undecided: counts.undecided(),
             inconclusive: counts.inconclusive,
-            failures: story.failures.iter().map(failure).collect(),
-            gone: story.gone.iter().map(failure).collect(),
+            failures: story.failures.iter().map(|failure| self.failure(failure)).collect(),
+            gone: story.gone.iter().map(|failure| self.failure(failure)).collect(),
             coverage: story.details(),
             faults: &tally.tested.faults,
             servers: &tally.tested.servers,

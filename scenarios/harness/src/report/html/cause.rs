@@ -1,10 +1,11 @@
-//! Prints the few steps of a run that best explain its failure, as text for the terminal.
+//! Prints what best explains a failure as text for the terminal: the steps with the highest scores, or a *trail*, which
+//! is a table that follows one value or crash.
 
 use stormglass_checker::Sort;
 
 use super::cluster::ClusterView;
 use super::steps::{ReportStep, StepKind};
-use super::trail::{Row, Trail, TrailSubject};
+use super::trail::{Trail, TrailSubject};
 use super::words::time;
 use super::{EventKind, ParsedRun, Trace};
 use crate::support::printable;
@@ -23,72 +24,74 @@ const LONGEST: usize = 200;
 /// The most tasks that are named for a stalled run.
 const WAITS: usize = 8;
 
-/// Returns the most important steps before the failure in the order of time, and then `waits`.
-fn cause(run: &ParsedRun<'_>, steps: &[ReportStep], waits: &[String]) -> String {
+/// Returns the highest-scoring steps before the failure in the order of time, and then `waits`.
+fn top_steps(run: &ParsedRun<'_>, steps: &[ReportStep], waits: &[String]) -> String {
     let mut chosen: Vec<&ReportStep> =
-        steps.iter().filter(|step| step.look != StepKind::Violation && step.score >= LEAST_SCORE).collect();
+        steps.iter().filter(|step| step.kind != StepKind::Violation && step.score >= LEAST_SCORE).collect();
     chosen.dedup_by(|a, b| (a.first, &a.text) == (b.first, &b.text));
     chosen.sort_by(|a, b| b.score.total_cmp(&a.score));
     chosen.truncate(STEPS);
     chosen.extend(omitted_outages(run, steps, |step| chosen.iter().any(|other| std::ptr::eq(*other, step))));
-    chosen.order_by_key(|step| (step.listed_at, step.look));
+    chosen.order_by_key(|step| (step.listed_at, step.kind));
     let mut lines: Vec<String> = chosen.into_iter().map(|step| step_line(run.trace, step)).collect();
     lines.extend(waits.iter().take(WAITS).map(|wait| one_line(wait)));
     lines.join("\n")
 }
 
-/// Returns the text for a run that is explained by its messages instead of its logs. A violated history that was not
-/// shrunk gets only its trail. Other runs get the steps, followed by the trail if it adds anything.
+/// Returns the text for a run of Rust nodes, which is explained by its messages instead of its logs. A violated history
+/// that was not shrunk gets only its trail. Other runs get the steps, followed by the trail if it adds anything.
 pub(super) fn of_linked_run(
     run: &ParsedRun<'_>,
     steps: &[ReportStep],
     waits: &[String],
     trail: Option<&Trail>,
 ) -> String {
-    let steps = cause(run, steps, waits);
-    match trail {
-        Some(trail) if !run.is_reduced && run.past.explained.is_some() => titled_trail(run.trace, trail),
-        Some(trail) if trail.has_copies => format!("{steps}\n{}", titled_trail(run.trace, trail)),
-        Some(trail) if run.past.explained.is_some() => {
-            let title =
-                if trail.value.is_some() { "" } else { "The operations that contradict each other:\n" };
-            format!("{steps}\n{title}{}", titled_trail(run.trace, trail))
-        }
-        Some(Trail { note: Some(note), .. }) => format!("{steps}\n{}", one_line(note)),
-        _ => steps,
+    let steps = top_steps(run, steps, waits);
+    let Some(trail) = trail else { return steps };
+    let table = titled_trail(run.trace, trail);
+    let is_of_history = run.past.dispute.is_some();
+    if is_of_history && !run.is_shrunk {
+        table
+    } else if trail.has_copies || is_of_history && trail.value.is_some() {
+        format!("{steps}\n{table}")
+    } else if is_of_history {
+        format!("{steps}\nThe operations that contradict each other:\n{table}")
+    } else if let Some(note) = &trail.note {
+        format!("{steps}\n{}", one_line(note))
+    } else {
+        steps
     }
 }
 
-/// Returns the text for a run of executables.
+/// Returns the text for a run of executables: the trail of a value that a client named, or of a crash, or else the top
+/// steps. The trail of a violated history follows, and suffices if that is the failure.
 pub(super) fn of_cluster(run: &ParsedRun<'_>, steps: &[ReportStep], cluster: &ClusterView) -> String {
-    let titled = |subject| cluster.trail(subject).map(|trail| titled_trail(run.trace, trail));
-    // Begin with the trail of a value that a client named, or of a crash, or else with the top steps.
-    let first = match titled(TrailSubject::Ending) {
-        _ if cluster.is_explained_by_trail => Some(trail(run, steps, &cluster.trails[0])),
-        // The failure is a violated history, so its trail, which is added below, is enough.
-        None if run.past.explained.is_some() && cluster.trail(TrailSubject::Dispute).is_some() => None,
+    let dispute_trail = cluster.trail(TrailSubject::Dispute);
+    let mut parts = Vec::new();
+    if cluster.is_explained_by_trail {
+        parts.push(trail_with_outages(run, steps, &cluster.trails[0]));
+    } else if let Some(ending) = cluster.trail(TrailSubject::Ending) {
+        parts.push(titled_trail(run.trace, ending));
+    } else if run.past.dispute.is_none() || dispute_trail.is_none() {
         // Leave out the waiting threads, because a server has many idle ones that explain nothing.
-        ending => ending.or_else(|| Some(cause(run, steps, &[]))),
-    };
-    first.into_iter().chain(titled(TrailSubject::Dispute)).collect::<Vec<_>>().join("\n")
+        parts.push(top_steps(run, steps, &[]));
+    }
+    parts.extend(dispute_trail.map(|trail| titled_trail(run.trace, trail)));
+    parts.join("\n")
 }
 
 fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
-    let row = |row: &Row| {
-        let remarks =
-            if row.remarks.is_empty() { String::new() } else { format!(" ({})", row.remarks.join("; ")) };
-        line(
-            trace,
-            row.event,
-            row.node,
-            &format!("{}{remarks}", predicate(&row.text, trace.called(row.node))),
-        )
-    };
     let mut lines = Vec::new();
     if trail.value.is_some() || trail.subject == TrailSubject::Ending {
         lines.extend(trail.title.iter().map(|title| one_line(title) + ":"));
     }
-    lines.extend(trail.rows.iter().filter(|row| row.is_shown).map(row));
+    for row in trail.rows.iter().filter(|row| row.is_shown) {
+        let mut text = without_subject(&row.text, trace.name_of(row.node)).to_owned();
+        if !row.remarks.is_empty() {
+            text += &format!(" ({})", row.remarks.join("; "));
+        }
+        lines.push(line(trace, row.event, row.node, &text));
+    }
     lines.extend(trail.note.as_deref().map(one_line));
     lines.join("\n")
 }
@@ -102,14 +105,14 @@ fn omitted_outages<'a>(
 ) -> Vec<&'a ReportStep> {
     let is_outage = |step: &&ReportStep| {
         step.outage.is_some()
-            || step.look == StepKind::Fault && run.trace.events[step.first].kind == EventKind::Node
+            || step.kind == StepKind::Fault && run.trace.events[step.first].kind == EventKind::Node
     };
     let outages = steps.iter().rev().filter(is_outage).filter(|step| step.first <= run.past.end);
-    outages.take(if run.is_reduced { usize::MAX } else { OUTAGES }).filter(|step| !is_shown(step)).collect()
+    outages.take(if run.is_shrunk { usize::MAX } else { OUTAGES }).filter(|step| !is_shown(step)).collect()
 }
 
 /// Returns a sentence without its subject, if that is only `node`.
-fn predicate<'a>(sentence: &'a str, node: &str) -> &'a str {
+fn without_subject<'a>(sentence: &'a str, node: &str) -> &'a str {
     let rest =
         sentence.strip_prefix(node).and_then(|rest| rest.strip_prefix(": ").or(rest.strip_prefix(' ')));
     rest.filter(|rest| !rest.starts_with("and ")).unwrap_or(sentence)
@@ -117,36 +120,31 @@ fn predicate<'a>(sentence: &'a str, node: &str) -> &'a str {
 
 /// Formats a step. Several different answers follow in lines of their own.
 pub(super) fn step_line(trace: &Trace<'_>, step: &ReportStep) -> String {
-    let mut text = cut(predicate(&step.text, trace.called(step.node)), LONGEST);
-    let mut said = step.said.lines();
-    // The request may be empty.
-    let request = if step.said.contains('\n') && step.said.starts_with('→') { None } else { said.next() };
-    text.extend(request.map(|request| format!(" ({request})")));
-    let answers = said.map(|answer| format!("\n    {}", one_line(answer)));
-    line(trace, step.listed_at, step.node, &text) + &answers.collect::<String>()
+    let mut text = cut(without_subject(&step.text, trace.name_of(step.node)), LONGEST);
+    // The first line of the payloads is the request, unless that was empty. The other lines begin with an arrow.
+    let mut payloads = step.payloads.lines();
+    let has_only_answers = step.payloads.contains('\n') && step.payloads.starts_with('→');
+    if !has_only_answers && let Some(request) = payloads.next() {
+        text += &format!(" ({request})");
+    }
+    let answers: String = payloads.map(|answer| format!("\n    {}", one_line(answer))).collect();
+    line(trace, step.listed_at, step.node, &text) + &answers
 }
 
-/// Formats a trail (the events that involve a value from the failure) for the terminal. Includes
-/// only the rows that are initially visible in the HTML report, and the outages.
-fn trail(run: &ParsedRun<'_>, steps: &[ReportStep], trail: &Trail) -> String {
-    struct CauseLine {
-        event: usize,
-        text: String,
-    }
+/// Formats those rows of a value's trail that the HTML report shows at first, and the outages between them.
+fn trail_with_outages(run: &ParsedRun<'_>, steps: &[ReportStep], trail: &Trail) -> String {
     let trace = run.trace;
-    let row = |row: &Row| {
-        let receiver = row.to.map(|to| format!("to {}: ", trace.called(to))).unwrap_or_default();
+    let mut lines = Vec::new();
+    for row in trail.rows.iter().filter(|row| row.is_shown) {
+        let receiver = row.to.map(|to| format!("to {}: ", trace.name_of(to))).unwrap_or_default();
         let remarks: String = row.remarks.iter().map(|remark| format!(" ({remark})")).collect();
-        line(trace, row.event, row.node, &format!("{receiver}{}{remarks}", cut(&row.text, LONGEST)))
-    };
-    let shown = trail.rows.iter().filter(|row| row.is_shown);
-    let mut lines: Vec<_> = shown.map(|shown| CauseLine { event: shown.event, text: row(shown) }).collect();
-    let outages = omitted_outages(run, steps, |step| lines.iter().any(|line| line.event == step.first));
-    lines.extend(
-        outages.into_iter().map(|step| CauseLine { event: step.first, text: step_line(trace, step) }),
-    );
-    lines.order_by_key(|line| line.event);
-    lines.into_iter().map(|line| line.text).collect::<Vec<_>>().join("\n")
+        let text = format!("{receiver}{}{remarks}", cut(&row.text, LONGEST));
+        lines.push((row.event, line(trace, row.event, row.node, &text)));
+    }
+    let outages = omitted_outages(run, steps, |step| lines.iter().any(|(event, _)| *event == step.first));
+    lines.extend(outages.into_iter().map(|step| (step.first, step_line(trace, step))));
+    lines.order_by_key(|(event, _)| *event);
+    lines.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n")
 }
 
 pub(super) fn line(trace: &Trace<'_>, event: usize, node: usize, text: &str) -> String {

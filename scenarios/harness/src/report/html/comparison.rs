@@ -1,14 +1,16 @@
 //! Finds where a failed run departs from a passing one, for the HTML report that shows both.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
-use super::data::{MAX_COMPARED_EVENTS, is_cause, run_data};
+use super::data::{MAX_COMPARED_EVENTS, is_meaningful, run_data};
 use super::drawn::RunData;
-use super::past::past;
-use super::spans::spans;
 use super::steps::{ReportStep, StepKind, steps};
 use super::words::time;
-use super::{Messages, ParsedRun, Trace};
+use super::{CausalPast, Messages, ParsedRun, Trace, spans};
+
+/// The passing run is shown for at least this many median message latencies after the first difference.
+const MIN_LATENCIES: u64 = 50;
 
 /// Returns the index of the first event in which two runs differ.
 pub(super) fn first_difference(one: &Trace<'_>, other: &Trace<'_>) -> usize {
@@ -19,10 +21,10 @@ pub(super) fn first_difference(one: &Trace<'_>, other: &Trace<'_>) -> usize {
 /// Returns the first event from `difference` on that is meaningful to a reader, with its time. Task steps are
 /// skipped.
 fn different_event(trace: &Trace<'_>, difference: usize) -> (String, u64) {
-    let events = difference..trace.events.len();
-    let index = events.clone().find(|index| is_cause(trace.events[*index].kind)).unwrap_or(difference);
+    let is_shown = |index: &usize| is_meaningful(trace.events[*index].kind);
+    let index = (difference..trace.events.len()).find(is_shown).unwrap_or(difference);
     let line = serde_json::from_str(trace.line(index)).unwrap_or_default();
-    (crate::report::event(&line), trace.events[index].at)
+    (crate::report::event(&line), trace.at(index))
 }
 
 /// Adds a step where the run begins to differ from the other one.
@@ -47,34 +49,33 @@ pub(super) fn mark_difference(
     steps.insert(place, step);
 }
 
-/// Returns the data of the passing run `trace`, up to the time `until` at which the run `first` failed. It covers at
-/// least 50 median message latencies after `difference`, the first event in which the runs differ.
-pub(super) fn second_run(
+/// Returns the data of a passing run, up to the time at which the run `failed` went wrong. `difference` is the first
+/// event in which the two differ.
+pub(super) fn passing_run_data(
     name: &str,
     trace: &Trace<'_>,
-    first: &Trace<'_>,
+    failed: &ParsedRun<'_>,
     difference: usize,
-    until: u64,
 ) -> RunData {
     let messages = Messages::of(trace);
     // Only the trace of the passing run is given: it comes with no result and no violation.
     let spans = spans(trace, None);
-    let mut past = past(trace, &spans, None, messages.usual_delay);
-    let until = until.max(trace.events[difference].at + 50 * messages.usual_delay);
-    past.end = trace.events.partition_point(|event| event.at <= until).saturating_sub(1);
+    let until =
+        failed.trace.at(failed.past.end).max(trace.at(difference) + MIN_LATENCIES * messages.usual_delay);
+    let end = trace.events.partition_point(|event| event.at <= until).saturating_sub(1);
     let run = ParsedRun {
         trace,
         messages: &messages,
         spans: &spans,
-        past: &past,
+        past: &CausalPast { end, ..CausalPast::default() },
         violation: None,
         witness: &[],
-        is_reduced: true,
+        is_shrunk: true,
     };
     let mut steps = steps(&run);
     for step in steps.iter_mut().filter(|step| step.first < difference) {
         step.score = 0.0;
     }
-    mark_difference(&mut steps, trace, first, difference);
-    run_data(name, trace, &messages, &past, steps, MAX_COMPARED_EVENTS)
+    mark_difference(&mut steps, trace, failed.trace, difference);
+    run_data(name, &run, steps, &BTreeMap::new(), MAX_COMPARED_EVENTS)
 }

@@ -1,14 +1,14 @@
 //! Selects the steps, messages and events of a run that an HTML report shows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 use stormglass_checker::Sort;
 
 use super::drawn::{EventColumns, MessageData, RunData, StepData};
-use super::steps::{ReportStep, StepKind};
+use super::steps::ReportStep;
 use super::words::{cut, time};
-use super::{CausalPast, EventKind, Messages, Trace, TracedMessage};
+use super::{CausalPast, EventKind, ParsedRun, Trace, TracedMessage};
 
 /// The maximum number of events in a report. A larger run is reduced to its most important and its latest ones.
 pub(super) const MAX_EVENTS: usize = 60_000;
@@ -22,215 +22,195 @@ const MOST_IMPORTANT: usize = 500;
 /// The most characters of a payload.
 const LONGEST: usize = 400;
 
-/// Builds the data that the report draws for one run. Keeps at most about `most` events, and
-/// renumbers them.
+/// A timer that lasted this many median message latencies is shown among the causes of an event.
+const LONG_WAIT_LATENCIES: u64 = 8;
+
+/// Maps the index of an event in the trace to its index in the report.
+type Renumbering = FxHashMap<usize, usize>;
+
+/// Builds the data that the report draws for one run: chooses the steps that fit into about `max_events`, collects the
+/// events that they need, and renumbers those. `silent_peers` maps nodes to events that the report marks.
 pub(super) fn run_data(
     name: &str,
-    trace: &Trace<'_>,
-    messages: &Messages,
-    past: &CausalPast,
+    run: &ParsedRun<'_>,
     steps: Vec<ReportStep>,
-    most: usize,
+    silent_peers: &BTreeMap<usize, usize>,
+    max_events: usize,
 ) -> RunData {
-    let chosen = choose(&steps, past, most);
-    let mut kept: BTreeSet<usize> =
-        past.chain.iter().copied().chain([past.end]).chain(past.known.values().copied()).collect();
+    let ParsedRun { trace, messages, past, .. } = run;
+    let chosen = choose_steps(&steps, past, max_events);
+    let mut kept = BTreeSet::from([past.end]);
+    kept.extend(past.chain.iter().chain(silent_peers.values()));
     for step in chosen.iter().map(|index| &steps[*index]) {
         kept.extend([step.first, step.last]);
-        kept.extend(step.place.map(|(_, event)| event));
-        for message in step.messages.iter().map(|msg| &messages.all[*msg]) {
-            kept.extend(
-                [Some(message.sent), message.arrived, message.lost.as_ref().map(|loss| loss.at)]
-                    .into_iter()
-                    .flatten(),
-            );
-        }
+        kept.extend(step.linearized.map(|(_, event)| event));
+        kept.extend(step.messages.iter().flat_map(|message| messages.all[*message].events()));
     }
-    let waits = keep_waits(trace, &mut kept, messages.usual_delay);
-    let is_named = |index: usize| is_cause(trace.events[index].kind) || waits.contains(&index);
-    // Maps the index of an event in the trace to its index in the report.
-    let places: FxHashMap<usize, usize> =
-        kept.iter().enumerate().map(|(place, index)| (*index, place)).collect();
-    let total_steps = steps.len();
-    let mut before = 0;
-    let mut data = Vec::with_capacity(chosen.len());
+    let waits = waits_and_calls(trace, &kept, messages.usual_delay);
+    kept.extend(&waits);
+    let is_shown_as_cause = |index: usize| is_meaningful(trace.events[index].kind) || waits.contains(&index);
+    let new_index: Renumbering = kept.iter().enumerate().map(|(new, old)| (*old, new)).collect();
+    let left_out = steps.len() - chosen.len();
+    let mut shown_steps = Vec::with_capacity(chosen.len());
+    let mut skipped = 0;
     for (index, step) in steps.into_iter().enumerate() {
         if chosen.contains(&index) {
-            data.push(step_data(step, trace, messages, &places, index - before));
-            before = index + 1;
+            shown_steps.push(StepData { gap: skipped, ..step_data(step, run, &new_index) });
+            skipped = 0;
+        } else {
+            skipped += 1;
         }
     }
-    let clients =
-        trace.events.iter().filter(|event| event.kind == EventKind::Client).map(|event| event.node).collect();
+    let chain = past.chain.iter().filter(|index| is_shown_as_cause(**index));
     RunData {
         name: name.into(),
         nodes: trace.nodes.clone(),
-        clients,
+        clients: trace.client_nodes(),
         kinds: messages.kinds.clone(),
-        events: events(trace, &kept, &places, &is_named),
-        left_out: total_steps - data.len(),
-        steps: data,
-        chain: past.chain.iter().filter(|index| is_named(**index)).map(|index| places[index]).collect(),
-        end: places[&past.end],
+        events: event_columns(trace, &kept, &new_index, &is_shown_as_cause),
+        left_out,
+        steps: shown_steps,
+        chain: chain.map(|index| new_index[index]).collect(),
+        end: new_index[&past.end],
         node: past.node,
         decided_by: past.decided_by,
-        known: past.known.iter().map(|(node, index)| (*node, places[index])).collect(),
+        known: silent_peers.iter().map(|(node, index)| (*node, new_index[index])).collect(),
         total: trace.count(),
-        ends_at: trace.events.last().map_or(0, |event| event.at),
+        ends_at: trace.end_time(),
         cycle: Vec::new(),
     }
 }
 
-/// Returns the indices of the steps that fit into a budget of `most` events. The highest-scoring
-/// steps are taken first, then those nearest to the failure or the end of the run.
-fn choose(steps: &[ReportStep], past: &CausalPast, most: usize) -> BTreeSet<usize> {
+/// Returns the indices of the steps that fit into `max_events`: the highest-scoring, then those nearest to the failure.
+fn choose_steps(steps: &[ReportStep], past: &CausalPast, max_events: usize) -> BTreeSet<usize> {
     let mut order: Vec<usize> = (0..steps.len()).collect();
     order.sort_by(|a, b| steps[*b].score.total_cmp(&steps[*a].score));
-    let mut rest = order.split_off(order.len().min(MOST_IMPORTANT));
-    rest.order_by_key(|index| past.end.abs_diff(steps[*index].first));
-    let mut room = most;
-    let fits = |index: &usize| {
+    order[steps.len().min(MOST_IMPORTANT)..].order_by_key(|index| past.end.abs_diff(steps[*index].first));
+    let mut chosen = BTreeSet::new();
+    let mut events = 0;
+    for index in order {
         // A step needs its first and last event. Each message adds a send, a delivery and perhaps a wait.
-        let needs = 2 + 3 * steps[*index].messages.len();
-        room = room.saturating_sub(needs);
-        room > 0
-    };
-    order.into_iter().chain(rest).take_while(fits).collect()
+        events += 2 + 3 * steps[index].messages.len();
+        if events >= max_events {
+            break;
+        }
+        chosen.insert(index);
+    }
+    chosen
 }
 
-/// Returns whether an event is shown in a chain of causes. Task steps and short timers only connect others.
-pub(super) fn is_cause(kind: EventKind) -> bool {
+/// Returns whether an event means something to a reader. Polls of tasks and short timers only connect others.
+pub(super) fn is_meaningful(kind: EventKind) -> bool {
     use EventKind::{Disk, Exit, Other, Run, Spawn, Timer};
     !matches!(kind, Run | Spawn | Exit | Timer | Disk | Other)
 }
 
-/// Finds the long waits and the direct calls between nodes that led to the `kept` events, adds them to `kept`, and
-/// returns them. A wait is long compared with `usual_delay`, the median latency of a message.
-fn keep_waits(trace: &Trace<'_>, kept: &mut BTreeSet<usize>, usual_delay: u64) -> BTreeSet<usize> {
-    let mut is_followed = vec![false; trace.events.len()];
-    let mut waits = BTreeSet::new();
-    for index in kept.iter() {
-        for cause in trace.causes(*index) {
-            if std::mem::replace(&mut is_followed[cause], true) {
+/// Returns the long waits and the direct calls between nodes that led to the `kept` events.
+fn waits_and_calls(trace: &Trace<'_>, kept: &BTreeSet<usize>, usual_delay: u64) -> BTreeSet<usize> {
+    let mut is_visited = vec![false; trace.events.len()];
+    let mut found = BTreeSet::new();
+    for effect in kept {
+        for index in trace.causes(*effect) {
+            let event = &trace.events[index];
+            // A meaningful event that is not kept belongs to a step that was left out, and so do its causes.
+            if is_visited[index] || is_meaningful(event.kind) && !kept.contains(&index) {
                 break;
             }
-            let event = &trace.events[cause];
-            if is_cause(event.kind) && !kept.contains(&cause) {
-                // It belongs to a step that was left out, and so do its causes.
-                break;
-            }
-            let Some(by) = event.cause.map(|by| &trace.events[by]) else { continue };
-            let is_wait = event.kind == EventKind::Timer && event.at.saturating_sub(by.at) > 8 * usual_delay;
-            let is_call = (event.kind, by.kind) == (EventKind::Run, EventKind::Run) && event.node != by.node;
-            if is_wait || is_call {
-                waits.insert(cause);
+            is_visited[index] = true;
+            let Some(cause) = event.cause.map(|cause| &trace.events[cause]) else { continue };
+            let is_long = event.at.saturating_sub(cause.at) > LONG_WAIT_LATENCIES * usual_delay;
+            let is_call = [event.kind, cause.kind] == [EventKind::Run; 2] && event.node != cause.node;
+            if event.kind == EventKind::Timer && is_long || is_call {
+                found.insert(index);
             }
         }
     }
-    kept.extend(&waits);
-    waits
+    found
 }
 
-fn events(
+fn event_columns(
     trace: &Trace<'_>,
     kept: &BTreeSet<usize>,
-    places: &FxHashMap<usize, usize>,
-    is_named: &dyn Fn(usize) -> bool,
+    new_index: &Renumbering,
+    is_shown_as_cause: &dyn Fn(usize) -> bool,
 ) -> EventColumns {
-    let mut events = EventColumns::default();
-    let mut texts: FxHashMap<String, usize> = FxHashMap::default();
-    // For each event, this holds the nearest cause that the report includes.
-    let mut closest: Vec<i64> = Vec::with_capacity(trace.events.len());
+    // For each event of the trace, the new index of the nearest cause that is shown, or -1.
+    let mut shown_cause: Vec<i64> = Vec::with_capacity(trace.events.len());
     for event in &trace.events {
-        let cause = event.cause.map_or(-1, |cause| match places.get(&cause) {
-            Some(place) if is_named(cause) => *place as i64,
-            _ => closest[cause],
+        let cause = event.cause.map_or(-1, |cause| match new_index.get(&cause) {
+            Some(index) if is_shown_as_cause(cause) => *index as i64,
+            _ => shown_cause[cause],
         });
-        closest.push(cause);
+        shown_cause.push(cause);
     }
-    for (place, &index) in kept.iter().enumerate() {
+    let mut columns = EventColumns::default();
+    let mut index_of_text: FxHashMap<String, usize> = FxHashMap::default();
+    for &index in kept {
         let event = &trace.events[index];
-        let text = describe(trace, index);
-        let next = texts.len();
-        events.id.push(event.id);
-        events.at.push(event.at);
-        events.node.push(event.node);
-        events.cause.push(closest[index]);
-        events.text.push(*texts.entry(text).or_insert(next));
+        columns.id.push(event.id);
+        columns.at.push(event.at);
+        columns.node.push(event.node);
+        columns.cause.push(shown_cause[index]);
+        let text = index_of_text.entry(describe(trace, index)).or_insert_with_key(|text| {
+            columns.texts.push(text.clone());
+            columns.texts.len() - 1
+        });
+        columns.text.push(*text);
         if event.kind == EventKind::Send {
             let payload = trace.detail(index).payload;
             if !payload.is_empty() {
-                events.payload.insert(place, cut(&payload, LONGEST));
+                columns.payload.insert(new_index[&index], cut(&payload, LONGEST));
             }
         }
     }
-    events.texts = vec![String::new(); texts.len()];
-    for (text, index) in texts {
-        events.texts[index] = text;
-    }
-    events
+    columns
 }
 
 fn describe(trace: &Trace<'_>, index: usize) -> String {
     let event = &trace.events[index];
-    if let (EventKind::Timer, Some(cause)) = (event.kind, event.cause) {
-        let by = &trace.events[cause];
-        return format!("{} had waited for {}", trace.called(by.node), time(event.at.saturating_sub(by.at)));
+    match (event.kind, event.cause.map(|cause| &trace.events[cause])) {
+        (EventKind::Timer, Some(cause)) => {
+            format!(
+                "{} had waited for {}",
+                trace.name_of(cause.node),
+                time(event.at.saturating_sub(cause.at))
+            )
+        }
+        (EventKind::Run, Some(cause)) if cause.node != event.node => {
+            format!("{} woke {}", trace.name_of(cause.node), trace.name_of(event.node))
+        }
+        _ => serde_json::from_str(trace.line(index))
+            .map_or_else(|_| String::new(), |line| cut(&crate::report::event(&line), 5 * LONGEST)),
     }
-    if let (EventKind::Run, Some(cause)) = (event.kind, event.cause)
-        && trace.events[cause].node != event.node
-    {
-        return format!("{} woke {}", trace.called(trace.events[cause].node), trace.called(event.node));
-    }
-    serde_json::from_str(trace.line(index))
-        .map_or_else(|_| String::new(), |line| cut(&crate::report::event(&line), 5 * LONGEST))
 }
 
-fn step_data(
-    step: ReportStep,
-    trace: &Trace<'_>,
-    messages: &Messages,
-    places: &FxHashMap<usize, usize>,
-    gap: usize,
-) -> StepData {
-    let message = |message: &TracedMessage| MessageData {
+fn step_data(step: ReportStep, run: &ParsedRun<'_>, new_index: &Renumbering) -> StepData {
+    let message_data = |message: &TracedMessage| MessageData {
         kind: message.kind,
         from: message.from,
         to: message.to,
-        sent: places[&message.sent],
-        arrived: message.arrived.map(|index| places[&index]),
-        lost: message.lost.as_ref().map(|loss| places[&loss.at]),
+        sent: new_index[&message.sent],
+        arrived: message.arrived.map(|index| new_index[&index]),
+        lost: message.lost.as_ref().map(|loss| new_index[&loss.event]),
         answer: message.is_answer,
-        odd: message.is_copy || messages.is_late(trace, message),
+        odd: message.is_copy || run.messages.is_late(message),
     };
     StepData {
-        first: places[&step.first],
-        last: places[&step.last],
+        first: new_index[&step.first],
+        last: new_index[&step.last],
         node: step.node,
         other_nodes: step.other_nodes,
         text: step.text,
-        said: step.said,
+        said: step.payloads,
         // JSON has no infinity.
         score: step.score.min(1e9) as f32,
-        look: match step.look {
-            StepKind::Message => "message",
-            StepKind::Fault => "fault",
-            StepKind::Loss => "loss",
-            StepKind::Disk => "disk",
-            StepKind::State => "state",
-            StepKind::Operation => "operation",
-            StepKind::Note => "note",
-            StepKind::Call => "call",
-            StepKind::Difference => "difference",
-            StepKind::Violation => "violation",
-        },
-        short: step.short,
+        look: step.kind,
+        short: step.label,
         lane: step.lane,
-        messages: step.messages.iter().map(|index| message(&messages.all[*index])).collect(),
+        messages: step.messages.iter().map(|index| message_data(&run.messages.all[*index])).collect(),
         alike: step.alike,
-        place: step.place.map(|(number, event)| (number, places[&event])),
+        place: step.linearized.map(|(position, event)| (position, new_index[&event])),
         wrong: step.is_wrong,
-        facts: Vec::new(),
-        gap,
+        ..StepData::default()
     }
 }

@@ -31,8 +31,7 @@ const RUN_SCRIPTS: [&str; 11] = [
 
 const CAMPAIGN_SCRIPTS: [&str; 2] = [include_str!("basics.js"), include_str!("campaign.js")];
 
-/// Returns a self-contained HTML document with its styles, its scripts, and `data` embedded as
-/// JSON.
+/// Returns a self-contained HTML document with its styles, its scripts, and `data` embedded as JSON.
 pub(super) fn page(title: &str, data: &impl Serialize, kind: ReportKind) -> String {
     let (body, scripts) = match kind {
         ReportKind::Run => (include_str!("run.html"), &RUN_SCRIPTS[..]),
@@ -42,7 +41,7 @@ pub(super) fn page(title: &str, data: &impl Serialize, kind: ReportKind) -> Stri
     [
         HEAD,
         "<title>",
-        &text(title),
+        &escape_html(title),
         "</title>\n<style>\n",
         include_str!("style.css"),
         "</style>\n",
@@ -72,8 +71,7 @@ fn escape_for_script(json: &str) -> String {
     safe
 }
 
-/// Escapes text between tags.
-fn text(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 

@@ -1,11 +1,13 @@
 //! Defines the data that an HTML report's JavaScript draws. An event is referred to by its index in the lists of
 //! [`EventColumns`].
 
-use crate::support::is_default;
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 use serde::Serialize;
+
+use super::steps::StepKind;
+use crate::support::is_default;
 
 /// All that is drawn of one run, or of one recorded history.
 #[derive(Default, Serialize)]
@@ -44,8 +46,7 @@ pub(super) struct EventColumns {
     pub(super) id: Vec<u64>,
     pub(super) at: Vec<u64>,
     pub(super) node: Vec<usize>,
-    /// For each event, the index of its nearest cause that the report includes, or -1 if there is
-    /// none.
+    /// For each event, the index of its nearest cause that the report includes, or -1.
     pub(super) cause: Vec<i64>,
     /// An index into `texts`.
     pub(super) text: Vec<usize>,
@@ -66,7 +67,8 @@ pub(super) struct StepData {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) said: String,
     pub(super) score: f32,
-    pub(super) look: &'static str,
+    pub(super) look: StepKind,
+    /// The label of its interval in the diagram.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) short: String,
     #[serde(skip_serializing_if = "is_default")]

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::outcome::{FailureSignature, RunResult};
+use crate::outcome::{Failure, FailureSignature, RunResult};
 use crate::report::title;
 
 #[derive(Serialize)]
@@ -14,7 +14,7 @@ pub(super) struct PrintedFailure {
 
 /// Returns the failed tests of a run's first violation, or the error with which a program ended.
 pub(super) fn failures(outcome: &RunResult) -> Vec<PrintedFailure> {
-    let describe = |mut failure: crate::outcome::Failure| match &mut failure.identity {
+    let describe = |mut failure: Failure| match &mut failure.identity {
         FailureSignature::Test { assertion, .. } => {
             // Taking the assertion out keeps the title from repeating it.
             let message = assertion.take();

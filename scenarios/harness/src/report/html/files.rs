@@ -27,15 +27,17 @@ pub(super) struct FileOperation {
     pub(super) effect: FileEffect,
 }
 
-/// The operations of one node up to an event.
-pub(super) struct FileActivity(pub(super) Vec<FileOperation>);
+pub(super) struct FileActivity {
+    /// The operations of one node up to an event, in order.
+    pub(super) operations: Vec<FileOperation>,
+}
 
 impl FileActivity {
     pub(super) fn of(trace: &Trace<'_>, node: usize, end: usize) -> Self {
-        let mut all = Vec::new();
+        let mut operations = Vec::new();
         let mut from = None;
         for (event, _) in
-            trace.of_kind(EventKind::Disk).filter(|(event, access)| access.node == node && *event <= end)
+            trace.of_kind(EventKind::Disk).filter(|(index, event)| event.node == node && *index <= end)
         {
             let detail = trace.detail(event);
             let effect = match (&*detail.op, &*detail.message) {
@@ -50,18 +52,22 @@ impl FileActivity {
                 ("write" | "sync_file" | "sync_dir" | "sync_everything", _) => FileEffect::Changes,
                 _ => continue,
             };
-            all.push(FileOperation { event, path: detail.path.into_owned(), from: from.take(), effect });
+            operations.push(FileOperation {
+                event,
+                path: detail.path.into_owned(),
+                from: from.take(),
+                effect,
+            });
         }
-        Self(all)
+        Self { operations }
     }
 
     /// Returns whether the node has tried to read `path`, or a file below it, after an event.
     pub(super) fn is_read_after(&self, path: &str, event: usize) -> bool {
         let is_below = |other: &str| std::path::Path::new(other).starts_with(path);
         // A program that finds no file may create a new one.
-        let looks =
-            |operation: &FileOperation| matches!(operation.effect, FileEffect::Reads | FileEffect::Creates);
-        self.0.iter().any(|op| op.event > event && looks(op) && is_below(&op.path))
+        let may_read = |op: &FileOperation| matches!(op.effect, FileEffect::Reads | FileEffect::Creates);
+        self.operations.iter().any(|op| op.event > event && may_read(op) && is_below(&op.path))
     }
 
     /// Returns the latest reads of the files that `witness` names. If it names none, returns the latest reads that no
@@ -70,9 +76,9 @@ impl FileActivity {
         let words: Vec<_> = witness.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)).collect();
         let is_named = |op: &&FileOperation| name(&op.path).contains('.') && words.contains(&name(&op.path));
         let is_read = |op: &&FileOperation| op.effect == FileEffect::Reads;
-        let mut reads: Vec<_> = self.0.iter().rev().filter(is_read).filter(is_named).collect();
+        let mut reads: Vec<_> = self.operations.iter().rev().filter(is_read).filter(is_named).collect();
         if reads.is_empty() {
-            reads.extend(self.0.iter().rev().take_while(is_read));
+            reads.extend(self.operations.iter().rev().take_while(is_read));
         }
         reads.dedup_by_key(|op| &op.path);
         reads.truncate(LAST_READ);
@@ -82,7 +88,9 @@ impl FileActivity {
     /// Returns the last changes of a file before an event, the latest first. It follows the file through renames.
     pub(super) fn history<'a>(&'a self, mut path: &'a str, before: usize) -> Vec<&'a FileOperation> {
         let mut changes = Vec::new();
-        for change in self.0.iter().rev().filter(|op| op.event < before && op.effect != FileEffect::Reads) {
+        for change in
+            self.operations.iter().rev().filter(|op| op.event < before && op.effect != FileEffect::Reads)
+        {
             if change.path == path {
                 changes.push(change);
                 path = change.from.as_deref().unwrap_or(path);
@@ -97,7 +105,7 @@ impl FileActivity {
     /// Returns what has last discarded the content of a file before a read. A file of the same name in another folder
     /// counts too, since backups and checkpoints are often hard links.
     pub(super) fn last_discard(&self, read: &FileOperation) -> Option<&FileOperation> {
-        self.0.iter().rfind(|op| {
+        self.operations.iter().rfind(|op| {
             op.event < read.event && op.effect == FileEffect::Discards && name(&op.path) == name(&read.path)
         })
     }

@@ -7,6 +7,7 @@ use stormglass_checker::{CollectByInsert, Sort};
 
 use super::data::MAX_EVENTS;
 use super::drawn::{EventColumns, RunData, StepData};
+use super::steps::StepKind;
 use super::words::{cut, list};
 use super::{EmbeddedJson, document};
 
@@ -60,20 +61,28 @@ pub struct Operation {
     pub state: Option<String>,
 }
 
-/// The call and return events of the operations shown in the report, in chronological order.
-struct HistoryEvents {
-    /// Maps each operation to the indices of its call and its return in `events`.
-    of: BTreeMap<usize, (usize, Option<usize>)>,
-    /// The time of each event, and the index of its operation.
-    events: Vec<(u64, usize)>,
+/// The call or the return of an operation. The derived order is that of the report: by time, faults after operations
+/// since a fault without a timestamp inherits the time before it, and calls before returns since they are concurrent.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct HistoryEvent {
+    at: u64,
+    is_fault: bool,
+    is_return: bool,
+    operation: usize,
+}
+
+/// The events of the operations that the report shows.
+#[derive(Default)]
+struct Timeline {
+    events: Vec<HistoryEvent>,
+    /// The indices in `events` of each operation's call and return.
+    calls: BTreeMap<usize, usize>,
+    returns: BTreeMap<usize, usize>,
 }
 
 impl HistoryPage<'_> {
     /// Returns the HTML.
     pub fn html(&self) -> String {
-        let ranks = self.ranks();
-        let timeline = self.timeline(&ranks);
-        let run = self.run(&ranks, &timeline);
         let data = EmbeddedJson {
             title: self.title.to_owned(),
             verdict: self.verdict.clone(),
@@ -83,7 +92,7 @@ impl HistoryPage<'_> {
             remarks: self.remarks,
             is_history: true,
             untimed: !self.is_timed,
-            runs: vec![run],
+            runs: vec![self.run_data()],
             ..EmbeddedJson::default()
         };
         document::page(self.title, &data, document::ReportKind::Run)
@@ -95,123 +104,117 @@ impl HistoryPage<'_> {
         self.contradiction.iter().copied().chain(ends).collect()
     }
 
-    /// Returns the indices of the last `FAULTS_SHOWN` faults that began before the last operation
-    /// involved in the violation returned.
+    /// Returns the last `FAULTS_SHOWN` faults that began before the last wrong operation returned.
     fn latest_faults(&self) -> Vec<usize> {
         let end = self.wrong().into_iter().filter_map(|index| self.operations[index].returned).max();
         let faults = (self.first_fault..self.operations.len()).rev();
         faults.filter(|index| Some(self.operations[*index].call) < end).take(FAULTS_SHOWN).collect()
     }
 
-    /// Maps the index of each operation to show to its rank. Operations involved in the violation
-    /// rank first, then those nearest in time. If there are none, a violated history is shown from
-    /// its end and any other from its start.
+    /// Chooses the operations to show, and maps each to its rank. Those involved in the violation rank first, then those
+    /// nearest in time. If there are none, a violated history is shown from its end and any other from its start.
     fn ranks(&self) -> BTreeMap<usize, usize> {
-        let mut first = self.wrong();
-        first.extend(self.focus);
+        let mut involved = self.wrong();
+        involved.extend(self.focus);
         let call = |index: usize| self.operations[index].call;
-        let middle = if first.is_empty() && self.is_violated {
-            u64::MAX
-        } else {
-            first.iter().map(|index| call(*index)).max().unwrap_or(0)
-        };
-        first.extend(self.latest_faults());
-        let distance = |index: &usize| (!first.contains(index), call(*index).abs_diff(middle));
-        let mut all: Vec<usize> = (0..self.operations.len()).collect();
-        all.order_by_key(distance);
-        all.into_iter()
-            .take(MAX_EVENTS / 2)
-            .enumerate()
-            .map(|(rank, index)| (index, rank))
-            .collect_by_insert()
+        let fallback = if self.is_violated { u64::MAX } else { 0 };
+        let centre = involved.iter().map(|index| call(*index)).max().unwrap_or(fallback);
+        involved.extend(self.latest_faults());
+        let mut ranked: Vec<usize> = (0..self.operations.len()).collect();
+        ranked.order_by_key(|index| (!involved.contains(index), call(*index).abs_diff(centre)));
+        ranked.truncate(MAX_EVENTS / 2);
+        ranked.into_iter().zip(0..).collect_by_insert()
     }
 
-    fn timeline(&self, ranks: &BTreeMap<usize, usize>) -> HistoryEvents {
+    fn timeline(&self, shown: impl Iterator<Item = usize>) -> Timeline {
         let start = self.operations.iter().map(|op| op.call).min().unwrap_or(0);
-        let mut moments = Vec::new();
-        for &index in ranks.keys() {
-            let Operation { call, returned, .. } = self.operations[index];
-            // Sort faults after operations with the same time, because a fault without a timestamp
-            // inherits the time of the event before it.
-            let is_fault = index >= self.first_fault;
-            moments.push((call - start, is_fault, false, index));
-            // A call at the same time as a return is concurrent with it, so calls sort first.
-            moments.extend(returned.map(|at| (at.saturating_sub(start), is_fault, true, index)));
+        let mut timeline = Timeline::default();
+        for operation in shown {
+            let Operation { call, returned, .. } = self.operations[operation];
+            let is_fault = operation >= self.first_fault;
+            let call = HistoryEvent { at: call - start, is_fault, is_return: false, operation };
+            if let Some(at) = returned {
+                timeline.events.push(HistoryEvent { at: at.saturating_sub(start), is_return: true, ..call });
+            }
+            timeline.events.push(call);
         }
-        moments.order();
-        let mut of: BTreeMap<usize, (usize, Option<usize>)> = BTreeMap::new();
-        for (event, (_, _, is_return, index)) in moments.iter().enumerate() {
-            let entry = of.entry(*index).or_insert((event, None));
-            if *is_return {
-                entry.1 = Some(event);
+        timeline.events.order();
+        for (index, event) in timeline.events.iter().enumerate() {
+            timeline.calls.entry(event.operation).or_insert(index);
+            if event.is_return {
+                timeline.returns.insert(event.operation, index);
             }
         }
-        HistoryEvents { of, events: moments.into_iter().map(|(at, .., index)| (at, index)).collect() }
+        timeline
     }
 
-    fn run(&self, ranks: &BTreeMap<usize, usize>, timeline: &HistoryEvents) -> RunData {
-        // The first column is that of the test, which has no part in a history.
+    /// Presents the history as a run: each client is a node, and each operation a step from its call to its return.
+    fn run_data(&self) -> RunData {
+        let ranks = self.ranks();
+        let Timeline { events, calls, returns } = self.timeline(ranks.keys().copied());
+        // The first node is the test, which has no part in a history.
         let mut nodes = vec!["world".to_owned()];
-        let mut columns: BTreeMap<&str, usize> = BTreeMap::new();
-        for index in ranks.keys() {
-            columns.entry(&self.operations[*index].client).or_insert_with_key(|client| {
-                nodes.push((*client).to_owned());
-                nodes.len() - 1
-            });
-        }
-        let column = |index: usize| columns[&*self.operations[index].client];
-        let (wrong, last) = (self.wrong(), timeline.events.len().saturating_sub(1));
-        let returns = |index: &usize| timeline.of.get(index).and_then(|(_, returned)| *returned);
-        let last_of_clients = timeline.events.iter().rposition(|(_, index)| *index < self.first_fault);
-        let end = wrong.iter().filter_map(returns).max().or(last_of_clients).unwrap_or(last);
-        let places = self.places(timeline);
-        let mut steps = Vec::with_capacity(ranks.len() + 1);
-        for (event, (_, index)) in timeline.events.iter().enumerate() {
-            let (call, returned) = timeline.of[index];
-            if call == event {
-                // A long history shows the operations with the highest scores first.
-                let score = if wrong.contains(index) { 3.0 } else { 2.0 } + 1.0 / (1.0 + ranks[index] as f32);
-                let step = StepData { score, wrong: wrong.contains(index), ..self.step(*index) };
-                let (last, place) = (returned.unwrap_or(last), places.get(index).copied());
-                steps.push(StepData { first: call, last, node: column(*index), place, ..step });
+        let mut node_of_client: BTreeMap<&str, usize> = BTreeMap::new();
+        for client in ranks.keys().map(|index| &self.operations[*index].client) {
+            if !node_of_client.contains_key(client.as_str()) {
+                node_of_client.insert(client, nodes.len());
+                nodes.push(client.clone());
             }
-            if event == end && self.is_violated {
-                let text = self.sentences.first().cloned().unwrap_or_default();
-                let (node, look) = (column(*index), "violation");
+        }
+        let node_of = |operation: usize| node_of_client[&*self.operations[operation].client];
+        let wrong = self.wrong();
+        let last_event = events.len().saturating_sub(1);
+        let last_wrong_return = wrong.iter().filter_map(|operation| returns.get(operation).copied()).max();
+        let end =
+            last_wrong_return.or(events.iter().rposition(|event| !event.is_fault)).unwrap_or(last_event);
+        let linearization = self.linearization(&calls);
+        let mut steps = Vec::with_capacity(ranks.len() + 1);
+        for (index, &HistoryEvent { operation, .. }) in events.iter().enumerate() {
+            let node = node_of(operation);
+            if calls[&operation] == index {
+                let wrong = wrong.contains(&operation);
+                // A long history shows the operations with the highest scores first.
+                let score = if wrong { 3.0 } else { 2.0 } + 1.0 / (1.0 + ranks[&operation] as f32);
+                let last = returns.get(&operation).copied().unwrap_or(last_event);
+                let place = linearization.get(&operation).copied();
                 steps.push(StepData {
-                    first: end,
-                    last: end,
+                    first: index,
+                    last,
                     node,
-                    text,
-                    score: 1e9,
-                    look,
-                    ..StepData::default()
+                    place,
+                    score,
+                    wrong,
+                    ..self.step(operation)
                 });
             }
+            if index == end && self.is_violated {
+                let text = self.sentences.first().cloned().unwrap_or_default();
+                let step = StepData { look: StepKind::Violation, text, score: 1e9, ..StepData::default() };
+                steps.push(StepData { first: end, last: end, node, ..step });
+            }
         }
-        let event = |index: &usize| timeline.of.get(index).map(|(call, _)| *call);
-        let edge = |(from, to, why): &(usize, usize, String)| Some((event(from)?, event(to)?, why.clone()));
+        let edge = |(from, to, why): &(usize, usize, String)| {
+            Some((*calls.get(from)?, *calls.get(to)?, why.clone()))
+        };
+        let mut columns =
+            EventColumns { texts: vec!["call".into(), "return".into()], ..EventColumns::default() };
+        for (index, event) in events.iter().enumerate() {
+            // An operation is named by its number, from 1.
+            columns.id.push(event.operation as u64 + 1);
+            columns.at.push(event.at);
+            columns.node.push(node_of(event.operation));
+            columns.cause.push(-1);
+            columns.text.push(usize::from(calls[&event.operation] != index));
+        }
         RunData {
             clients: (1..nodes.len()).collect(),
             nodes,
-            events: EventColumns {
-                // An operation is named by its number, from 1.
-                id: timeline.events.iter().map(|(_, index)| *index as u64 + 1).collect(),
-                at: timeline.events.iter().map(|(at, _)| *at).collect(),
-                node: timeline.events.iter().map(|(_, index)| column(*index)).collect(),
-                cause: vec![-1; timeline.events.len()],
-                text: (0..)
-                    .zip(&timeline.events)
-                    .map(|(event, (_, index))| usize::from(timeline.of[index].0 != event))
-                    .collect(),
-                texts: vec!["call".to_owned(), "return".to_owned()],
-                ..EventColumns::default()
-            },
+            events: columns,
             steps,
             end,
             total: 2 * self.operations.len(),
             left_out: self.operations.len() - ranks.len(),
-            ends_at: timeline.events.last().map_or(0, |(at, _)| *at),
+            ends_at: events.last().map_or(0, |event| event.at),
             cycle: self.cycle.iter().filter_map(edge).collect(),
             ..RunData::default()
         }
@@ -228,21 +231,22 @@ impl HistoryPage<'_> {
         StepData {
             text: format!("{client}: {}{result}", cut(text, LONGEST)),
             short: format!("{}{}", cut(text, LONGEST), if result.is_empty() { "" } else { " ?" }),
-            look: if is_fault { "fault" } else { "operation" },
+            look: if is_fault { StepKind::Fault } else { StepKind::Operation },
             facts,
             ..StepData::default()
         }
     }
 
     /// Returns the position of each operation in the order, and the event after which it took effect.
-    fn places(&self, timeline: &HistoryEvents) -> BTreeMap<usize, (usize, usize)> {
-        let mut latest = 0;
-        let place = |(number, index): (usize, &usize)| {
-            let (call, _) = timeline.of.get(index)?;
-            latest = latest.max(*call);
-            Some((*index, (number + 1, if self.keeps_time { latest } else { *call })))
-        };
-        self.order.iter().enumerate().filter_map(place).collect_by_insert()
+    fn linearization(&self, calls: &BTreeMap<usize, usize>) -> BTreeMap<usize, (usize, usize)> {
+        let mut positions = BTreeMap::new();
+        let mut latest_call = 0;
+        for (number, operation) in self.order.iter().enumerate() {
+            let Some(&call) = calls.get(operation) else { continue };
+            latest_call = call.max(latest_call);
+            positions.insert(*operation, (number + 1, if self.keeps_time { latest_call } else { call }));
+        }
+        positions
     }
 }
 

@@ -58,7 +58,8 @@ fn template(entry: &LogEntry) -> LogTemplate<'_> {
 /// The times between which the cause lies, in nanoseconds.
 #[derive(Clone, Copy)]
 pub(super) struct TimeWindow {
-    pub(super) first_fault: u64,
+    /// Earlier lines, such as those before the first fault, belong to the startup.
+    pub(super) start: u64,
     pub(super) violation: u64,
 }
 
@@ -70,43 +71,13 @@ struct RankedLine<'a> {
 }
 
 /// Returns the indices of the chosen entries, in order. `passing` is the log of a passing run, and may be empty.
+/// It takes the best line repeatedly, and each time lowers the scores of similar lines.
 pub(super) fn choose(entries: &[LogEntry], passing: &[LogEntry], window: TimeWindow) -> Vec<usize> {
-    let is_early = |entry: &&LogEntry| entry.at < window.first_fault;
-    let at_start: BTreeSet<LogTemplate<'_>> =
-        entries.iter().chain(passing).filter(is_early).map(template).collect();
-    let usual: BTreeSet<LogTemplate<'_>> =
-        passing.iter().filter(|entry| !is_early(entry)).map(template).collect();
-    // For each template, keep the last line before the violation, or else the first one after it.
-    let mut nearest: BTreeMap<LogTemplate<'_>, usize> = BTreeMap::new();
-    for (index, entry) in
-        entries.iter().enumerate().filter(|(_, entry)| !is_early(entry) && !entry.is_shown_elsewhere)
-    {
-        let known = nearest.entry(template(entry)).or_insert(index);
-        if entry.at <= window.violation {
-            *known = index;
-        }
-    }
-    let mut candidates = Vec::new();
-    for (template, index) in nearest.into_iter().filter(|(template, _)| !template.is_empty()) {
-        let novelty = match (usual.contains(&template), at_start.contains(&template)) {
-            (true, _) => -4.0,
-            // A line that also appears at startup may be an election or a mere banner, so its keywords and level
-            // decide.
-            (false, true) => 0.5,
-            (false, false) => 3.0,
-        };
-        candidates.push(RankedLine {
-            index,
-            template,
-            is_about_roles: says(&entries[index], &ROLES),
-            score: novelty + weight(&entries[index], window),
-        });
-    }
+    let mut candidates = candidates(entries, passing, window);
     let mut chosen = Vec::new();
     while chosen.len() < MOST {
         candidates.sort_by(|a, b| a.score.total_cmp(&b.score).then(a.index.cmp(&b.index)));
         let Some(best) = candidates.pop().filter(|best| best.score >= LEAST_SCORE) else { break };
-        // Similar lines add little.
         for other in &mut candidates {
             let shared = other.template.intersection(&best.template).count() as f64;
             other.score -= 4.0 * (shared / other.template.len().min(best.template.len()) as f64).powi(2);
@@ -118,13 +89,47 @@ pub(super) fn choose(entries: &[LogEntry], passing: &[LogEntry], window: TimeWin
     chosen
 }
 
-pub(super) fn names_loss(entry: &LogEntry) -> bool {
+/// Scores one line of each template: the last before the violation, or else the first after it.
+fn candidates<'a>(
+    entries: &'a [LogEntry],
+    passing: &'a [LogEntry],
+    window: TimeWindow,
+) -> Vec<RankedLine<'a>> {
+    let is_early = |entry: &&LogEntry| entry.at < window.start;
+    let at_start: BTreeSet<LogTemplate<'_>> =
+        entries.iter().chain(passing).filter(is_early).map(template).collect();
+    let usual: BTreeSet<LogTemplate<'_>> =
+        passing.iter().filter(|entry| !is_early(entry)).map(template).collect();
+    let mut nearest: BTreeMap<LogTemplate<'_>, usize> = BTreeMap::new();
+    for (index, entry) in entries.iter().enumerate() {
+        if !is_early(&entry) && !entry.is_shown_elsewhere {
+            let kept = nearest.entry(template(entry)).or_insert(index);
+            if entry.at <= window.violation {
+                *kept = index;
+            }
+        }
+    }
+    let mut candidates = Vec::new();
+    for (template, index) in nearest.into_iter().filter(|(template, _)| !template.is_empty()) {
+        let novelty = match (usual.contains(&template), at_start.contains(&template)) {
+            (true, _) => -4.0,
+            // A line that also appears at startup may be an election or a mere banner.
+            (false, true) => 0.5,
+            (false, false) => 3.0,
+        };
+        let score = novelty + content_score(&entries[index], window);
+        candidates.push(RankedLine { index, template, is_about_roles: says(&entries[index], &ROLES), score });
+    }
+    candidates
+}
+
+pub(super) fn has_loss_keyword(entry: &LogEntry) -> bool {
     says(entry, &LOSSES)
 }
 
 /// Returns whether a line speaks of data that is given up, or is a warning about something other than a connection.
-pub(super) fn tells_of_loss(entry: &LogEntry) -> bool {
-    names_loss(entry) || entry.level >= LogLevel::Warning && !says(entry, &CONNECTIONS)
+pub(super) fn may_report_loss(entry: &LogEntry) -> bool {
+    has_loss_keyword(entry) || entry.level >= LogLevel::Warning && !says(entry, &CONNECTIONS)
 }
 
 /// Returns whether a word of the message begins with one of these. "expired: 0" and "not expired" say nothing.
@@ -138,7 +143,7 @@ fn says(entry: &LogEntry, words: &[&str]) -> bool {
     words.iter().any(|word| message.match_indices(word).any(is_said))
 }
 
-fn weight(entry: &LogEntry, window: TimeWindow) -> f64 {
+fn content_score(entry: &LogEntry, window: TimeWindow) -> f64 {
     let says = |words: &[&str]| f64::from(says(entry, words));
     let level = match entry.level {
         LogLevel::Debug => -2.0,

@@ -1,6 +1,6 @@
 //! Collects what the nodes printed from a trace, in the order of time. A stack trace is one entry.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
@@ -24,8 +24,7 @@ pub(super) struct LogEntry {
     pub(super) message: String,
     /// The lines as they were printed.
     pub(super) lines: Vec<String>,
-    /// Whether this entry reports a client operation or a test result. The report shows those
-    /// separately, so they are never chosen as the most relevant log lines.
+    /// Whether it reports a client's operation or a test result, which the report shows separately.
     #[serde(skip)]
     pub(super) is_shown_elsewhere: bool,
 }
@@ -54,7 +53,7 @@ impl LogEntry {
 }
 
 pub(super) fn entries(trace: &Trace<'_>) -> Vec<LogEntry> {
-    let clients: BTreeSet<usize> = trace.of_kind(EventKind::Client).map(|(_, event)| event.node).collect();
+    let clients = trace.client_nodes();
     let mut entries: Vec<LogEntry> = Vec::new();
     // The index of each node's latest entry, which its next line may continue.
     let mut latest: BTreeMap<usize, usize> = BTreeMap::new();
@@ -63,7 +62,8 @@ pub(super) fn entries(trace: &Trace<'_>) -> Vec<LogEntry> {
         let LogLine { level, message } = LogLine::parse(&detail.message);
         let text = cut(&detail.message, LONGEST);
         if level.is_none()
-            && latest.get(&event.node).is_some_and(|last| entries[*last].absorb(event.at, &text))
+            && let Some(&last) = latest.get(&event.node)
+            && entries[last].absorb(event.at, &text)
         {
             continue;
         }

@@ -1,15 +1,15 @@
 //! Joins the send, delivery and loss events of a trace into messages, and pairs requests with their answers, for the
 //! steps and arrows of a report.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rustc_hash::FxHashMap;
 
 use super::segments::{self, TcpConnections, TcpSegment};
-use super::{EventKind, SegmentRole, Trace};
+use super::{EventKind, MessageRole, TEST_NODE, Trace};
 
 /// One message. `sent` and `arrived` are indices of events, and `from` and `to` are indices of nodes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct TracedMessage {
     /// An index into [`Messages::kinds`].
     pub(super) kind: usize,
@@ -18,20 +18,27 @@ pub(super) struct TracedMessage {
     pub(super) is_answer: bool,
     pub(super) sent: usize,
     pub(super) arrived: Option<usize>,
+    /// The nanoseconds from `sent` to `arrived`.
+    pub(super) delay: Option<u64>,
     pub(super) lost: Option<MessageLoss>,
     /// Whether it is a duplicate that the network has made.
     pub(super) is_copy: bool,
     /// For a request, the index of its answer among all messages.
     pub(super) answer: Option<usize>,
     pub(super) bytes: u64,
-    pub(super) role: SegmentRole,
+    pub(super) role: MessageRole,
     /// Whether more data followed on its connection, so that it needs no answer of its own.
     pub(super) is_continued: bool,
 }
 
 impl TracedMessage {
+    /// Returns the events of its sending, arrival and loss.
+    pub(super) fn events(&self) -> impl Iterator<Item = usize> {
+        [Some(self.sent), self.arrived, self.lost.as_ref().map(|loss| loss.event)].into_iter().flatten()
+    }
+
     /// Returns whether it was lost at random, not by a partition or a node that was down.
-    pub(super) fn is_accident(&self) -> bool {
+    pub(super) fn is_lost_at_random(&self) -> bool {
         let causes = ["Random", "Rule", "QueueFull", "InboxFull", "BacklogFull"];
         self.lost.as_ref().is_some_and(|loss| causes.contains(&&*loss.why))
     }
@@ -40,17 +47,18 @@ impl TracedMessage {
     /// connection attempt counts only if it was lost, and a control segment or retransmission only if lost at random.
     fn begins_step(&self) -> bool {
         match self.role {
-            SegmentRole::Call | SegmentRole::Data => !self.is_answer,
-            SegmentRole::Connect => self.lost.is_some(),
-            SegmentRole::Refusal | SegmentRole::Reset => true,
-            SegmentRole::Control | SegmentRole::Resent => self.is_accident(),
+            MessageRole::Call | MessageRole::Data => !self.is_answer,
+            MessageRole::Connect => self.lost.is_some(),
+            MessageRole::Refusal | MessageRole::Reset => true,
+            MessageRole::Control | MessageRole::Resent => self.is_lost_at_random(),
         }
     }
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct MessageLoss {
-    pub(super) at: usize,
+    pub(super) event: usize,
+    /// The simulator's reason, such as `Partition`.
     pub(super) why: String,
 }
 
@@ -62,6 +70,7 @@ pub(super) struct Exchange {
     pub(super) wants_answer: bool,
 }
 
+/// The messages of a run. Other types refer to a message by its index in `all`.
 pub(super) struct Messages {
     pub(super) all: Vec<TracedMessage>,
     pub(super) kinds: Vec<String>,
@@ -73,43 +82,38 @@ pub(super) struct Messages {
 /// The least value of [`Messages::usual_delay`].
 const MIN_DELAY: u64 = 100_000;
 
+/// A message is late after this many median latencies, but not before `MIN_LATE` nanoseconds.
+pub(super) const LATE_LATENCIES: u64 = 8;
+const MIN_LATE: u64 = 5_000_000;
+
+/// The number of a task's causes that are searched for the request that spawned it.
+const MAX_SPAWN_CAUSES: usize = 8;
+
 impl Messages {
     pub(super) fn of(trace: &Trace<'_>) -> Messages {
-        let mut reader = MessageReader {
-            trace,
-            all: Vec::new(),
-            kinds: BTreeMap::new(),
-            sent: FxHashMap::default(),
-            connections: TcpConnections::default(),
-        };
-        let mut pairs = ReplyMatcher::default();
+        let mut reader = MessageReader::default();
         for (index, event) in trace.events.iter().enumerate() {
             match event.kind {
-                EventKind::Spawn => _ = pairs.spawned.insert(event.task, index),
-                EventKind::Send => {
-                    let message = reader.send(index);
-                    if reader.all[message].is_answer && reader.all[message].role == SegmentRole::Call {
-                        pairs.answer(&mut reader, message);
-                    }
-                }
-                EventKind::Drop => reader.lose(index),
-                EventKind::Deliver => {
-                    if let Some(message) = reader.arrive(index) {
-                        pairs.arrived(&reader, message, index);
-                    }
-                }
+                EventKind::Spawn => _ = reader.spawn_of_task.insert(event.task, index),
+                EventKind::Send => reader.send(trace, index),
+                EventKind::Drop => reader.lose(trace, index),
+                EventKind::Deliver => reader.deliver(trace, index),
                 _ => {}
             }
         }
-        reader.name_variants();
+        reader.split_kinds_by_variant(trace);
         let MessageReader { all, kinds, .. } = reader;
         let mut names = vec![String::new(); kinds.len()];
         for (name, index) in kinds {
             names[index] = name;
         }
-        let usual_delay = usual_delay(trace, &all);
+        let usual_delay = median_delay(&all);
         let exchanges = exchanges(trace, &all, usual_delay);
         Messages { all, kinds: names, exchanges, usual_delay }
+    }
+
+    pub(super) fn answer_to(&self, request: &TracedMessage) -> Option<&TracedMessage> {
+        request.answer.map(|answer| &self.all[answer])
     }
 
     /// Returns the messages of an exchange: requests, their copies and answers.
@@ -118,109 +122,129 @@ impl Messages {
         exchange.requests.iter().flat_map(with_answer).flatten().collect()
     }
 
-    /// Returns whether a message took much longer than others.
-    pub(super) fn is_late(&self, trace: &Trace<'_>, message: &TracedMessage) -> bool {
-        self.delay(trace, message).is_some_and(|delay| delay > (8 * self.usual_delay).max(5_000_000))
-    }
-
-    /// Returns the time that a message took, in nanoseconds.
-    pub(super) fn delay(&self, trace: &Trace<'_>, message: &TracedMessage) -> Option<u64> {
-        Some(trace.events[message.arrived?].at.saturating_sub(trace.events[message.sent].at))
+    pub(super) fn is_late(&self, message: &TracedMessage) -> bool {
+        message.delay.is_some_and(|delay| delay > (LATE_LATENCIES * self.usual_delay).max(MIN_LATE))
     }
 }
 
-struct MessageReader<'a, 'b> {
-    trace: &'b Trace<'a>,
+/// The state of [`Messages::of`] while it passes over the events.
+#[derive(Default)]
+struct MessageReader {
     all: Vec<TracedMessage>,
+    /// The index of each kind, by its name.
     kinds: BTreeMap<String, usize>,
-    /// The messages by their send event.
-    sent: FxHashMap<usize, usize>,
+    message_of_send: FxHashMap<usize, usize>,
+    spawn_of_task: FxHashMap<u64, usize>,
+    /// The typed requests that have arrived and have no answer yet, by client, server and kind.
+    unanswered: FxHashMap<(usize, usize, usize), VecDeque<usize>>,
     connections: TcpConnections,
 }
 
-impl MessageReader<'_, '_> {
-    fn send(&mut self, index: usize) -> usize {
-        let detail = self.trace.detail(index);
-        let (from, to) = (self.trace.events[index].node, self.trace.node(&detail.to).unwrap_or(0));
-        let (next, own) = (self.kinds.len(), self.all.len());
-        let TcpSegment { role, answers, continues } = self.connections.send(own, from, to, &detail);
+impl MessageReader {
+    fn kind_index(&mut self, name: String) -> usize {
+        let next = self.kinds.len();
+        *self.kinds.entry(name).or_insert(next)
+    }
+
+    fn send(&mut self, trace: &Trace<'_>, event: usize) {
+        let detail = trace.detail(event);
+        let (from, to) = (trace.events[event].node, trace.node(&detail.to).unwrap_or(TEST_NODE));
+        let index = self.all.len();
+        let TcpSegment { role, answers, continues } = self.connections.classify(index, from, to, &detail);
         if let Some(earlier) = continues {
             self.all[earlier].is_continued = true;
         }
         let kind = match answers {
             Some(request) => {
-                self.all[request].answer = Some(own);
+                self.all[request].answer = Some(index);
                 self.all[request].kind
             }
-            None => *self.kinds.entry(segments::kind(role, &detail)).or_insert(next),
+            None => self.kind_index(segments::kind(role, &detail)),
         };
-        let message = TracedMessage {
+        let is_answer = answers.is_some() || !detail.reply.is_empty();
+        let bytes = detail.bytes;
+        self.all.push(TracedMessage {
             kind,
             from,
             to,
             role,
-            is_continued: false,
-            is_answer: answers.is_some() || !detail.reply.is_empty(),
-            sent: index,
-            arrived: None,
-            lost: None,
-            is_copy: false,
-            answer: None,
-            bytes: detail.bytes,
-        };
-        self.all.push(message);
-        self.sent.insert(index, self.all.len() - 1);
-        self.all.len() - 1
+            is_answer,
+            sent: event,
+            bytes,
+            ..Default::default()
+        });
+        self.message_of_send.insert(event, index);
+        if is_answer && role == MessageRole::Call {
+            self.pair_with_request(trace, index);
+        }
     }
 
-    /// Divides each kind of request that is an envelope for several variants: `Packet Vote`, `Packet Ping`.
-    fn name_variants(&mut self) {
-        let requests =
-            self.all.iter().enumerate().filter(|(_, msg)| msg.role == SegmentRole::Call && !msg.is_answer);
-        let mut variants: BTreeMap<usize, BTreeMap<String, Vec<usize>>> = BTreeMap::new();
-        for (index, request) in requests {
-            let detail = self.trace.detail(request.sent);
-            if let Some(variant) = variant(&detail.payload) {
-                variants
-                    .entry(request.kind)
-                    .or_default()
-                    .entry(format!("{} {variant}", detail.kind))
-                    .or_default()
-                    .push(index);
-            }
-        }
-        for (name, requests) in variants.into_values().filter(|variants| variants.len() > 1).flatten() {
-            let next = self.kinds.len();
-            let kind = *self.kinds.entry(name).or_insert(next);
-            for request in requests {
-                for message in [Some(request), self.all[request].answer].into_iter().flatten() {
-                    self.all[message].kind = kind;
-                }
-            }
+    /// Finds the request of a typed reply. Usually the request spawned the replying task; otherwise assume the oldest.
+    fn pair_with_request(&mut self, trace: &Trace<'_>, answer: usize) {
+        let TracedMessage { from, to, kind, sent, .. } = self.all[answer];
+        let Some(requests) = self.unanswered.get_mut(&(to, from, kind)) else { return };
+        let events = &trace.events;
+        let spawn = events[sent].cause.and_then(|poll| self.spawn_of_task.get(&events[poll].task));
+        let delivery = spawn.and_then(|spawn| {
+            trace
+                .causes(*spawn)
+                .take(MAX_SPAWN_CAUSES)
+                .find(|cause| events[*cause].kind == EventKind::Deliver)
+        });
+        let position = requests.iter().position(|request| self.all[*request].arrived == delivery);
+        if let Some(request) = requests.remove(position.unwrap_or(0)) {
+            self.all[request].answer = Some(answer);
         }
     }
 
     /// Returns the message that a delivery or a loss is about. The cause of such an event is the send.
-    fn message(&self, index: usize) -> Option<usize> {
-        self.sent.get(&self.trace.events[index].cause?).copied()
+    fn message_of(&self, trace: &Trace<'_>, event: usize) -> Option<usize> {
+        self.message_of_send.get(&trace.events[event].cause?).copied()
     }
 
-    fn lose(&mut self, index: usize) {
-        if let Some(message) = self.message(index) {
-            let why = self.trace.detail(index).why.into_owned();
-            self.all[message].lost = Some(MessageLoss { at: index, why });
+    fn lose(&mut self, trace: &Trace<'_>, event: usize) {
+        if let Some(index) = self.message_of(trace, event) {
+            self.all[index].lost = Some(MessageLoss { event, why: trace.detail(event).why.into_owned() });
         }
     }
 
-    /// Records an arrival. A message that arrives twice has a copy.
-    fn arrive(&mut self, index: usize) -> Option<usize> {
-        let mut message = self.message(index)?;
-        if self.all[message].arrived.is_some() {
-            self.all.push(TracedMessage { is_copy: true, answer: None, ..self.all[message].clone() });
-            message = self.all.len() - 1;
+    /// Records an arrival. A message that arrives twice gets a copy.
+    fn deliver(&mut self, trace: &Trace<'_>, event: usize) {
+        let Some(mut index) = self.message_of(trace, event) else { return };
+        if self.all[index].arrived.is_some() {
+            self.all.push(TracedMessage { is_copy: true, answer: None, ..self.all[index].clone() });
+            index = self.all.len() - 1;
         }
-        self.all[message].arrived = Some(index);
-        Some(message)
+        let message = &mut self.all[index];
+        message.arrived = Some(event);
+        message.delay = Some(trace.at(event).saturating_sub(trace.at(message.sent)));
+        if !message.is_answer && message.role == MessageRole::Call {
+            self.unanswered.entry((message.from, message.to, message.kind)).or_default().push_back(index);
+        }
+    }
+
+    /// Divides each kind of request that is an envelope for several variants: `Packet Vote`, `Packet Ping`.
+    fn split_kinds_by_variant(&mut self, trace: &Trace<'_>) {
+        // For each kind, the requests of each of its variants.
+        let mut variants: BTreeMap<usize, BTreeMap<String, Vec<usize>>> = BTreeMap::new();
+        for (index, request) in self.all.iter().enumerate() {
+            if request.role != MessageRole::Call || request.is_answer {
+                continue;
+            }
+            let detail = trace.detail(request.sent);
+            if let Some(variant) = variant(&detail.payload) {
+                let name = format!("{} {variant}", detail.kind);
+                variants.entry(request.kind).or_default().entry(name).or_default().push(index);
+            }
+        }
+        for (name, requests) in variants.into_values().filter(|variants| variants.len() > 1).flatten() {
+            let kind = self.kind_index(name);
+            for request in requests {
+                for message in [request].into_iter().chain(self.all[request].answer) {
+                    self.all[message].kind = kind;
+                }
+            }
+        }
     }
 }
 
@@ -234,53 +258,17 @@ fn variant(payload: &str) -> Option<&str> {
     is_key.then_some(name)
 }
 
-/// Finds the request of an answer.
-#[derive(Default)]
-struct ReplyMatcher {
-    /// The start of each task.
-    spawned: FxHashMap<u64, usize>,
-    /// The requests without an answer, by client, server and kind, with their arrivals.
-    open: FxHashMap<(usize, usize, usize), VecDeque<(usize, usize)>>,
-}
-
-impl ReplyMatcher {
-    fn arrived(&mut self, reader: &MessageReader<'_, '_>, message: usize, index: usize) {
-        let TracedMessage { from, to, kind, is_answer, role, .. } = reader.all[message];
-        if !is_answer && role == SegmentRole::Call {
-            self.open.entry((from, to, kind)).or_default().push_back((message, index));
-        }
-    }
-
-    /// Usually the request spawned the replying task; otherwise assume the oldest request.
-    fn answer(&mut self, reader: &mut MessageReader<'_, '_>, answer: usize) {
-        let TracedMessage { from, to, kind, sent, .. } = reader.all[answer];
-        let Some(waiting) = self.open.get_mut(&(to, from, kind)) else { return };
-        let events = &reader.trace.events;
-        let task = events[sent].cause.map(|cause| events[cause].task);
-        let start = task.and_then(|task| self.spawned.get(&task).copied());
-        let request = start.and_then(|start| {
-            reader.trace.causes(start).take(8).find(|cause| events[*cause].kind == EventKind::Deliver)
-        });
-        let position = waiting.iter().position(|(_, arrival)| Some(*arrival) == request).unwrap_or(0);
-        if let Some((request, _)) = waiting.remove(position) {
-            reader.all[request].answer = Some(answer);
-        }
-    }
-}
-
-fn usual_delay(trace: &Trace<'_>, all: &[TracedMessage]) -> u64 {
-    let at = |index: usize| trace.events[index].at;
-    let delays = all.iter().filter_map(|msg| Some(at(msg.arrived?).saturating_sub(at(msg.sent))));
-    let mut delays: Vec<u64> = delays.collect();
+fn median_delay(all: &[TracedMessage]) -> u64 {
+    let mut delays: Vec<u64> = all.iter().filter_map(|msg| msg.delay).collect();
     let middle = delays.len() / 2;
     if delays.is_empty() { MIN_DELAY } else { (*delays.select_nth_unstable(middle).1).max(MIN_DELAY) }
 }
 
 /// Joins the requests of one kind that a node sends to several others at about the same time.
 fn exchanges(trace: &Trace<'_>, all: &[TracedMessage], usual_delay: u64) -> Vec<Exchange> {
-    let mut answered = std::collections::BTreeSet::new();
-    answered.extend(all.iter().filter(|msg| msg.is_answer).map(|msg| msg.kind));
+    let answered_kinds: BTreeSet<_> = all.iter().filter(|msg| msg.is_answer).map(|msg| msg.kind).collect();
     let mut exchanges: Vec<Exchange> = Vec::new();
+    // The latest exchange of each sender and kind, and the exchange of each send event.
     let mut latest: FxHashMap<(usize, usize), usize> = FxHashMap::default();
     let mut of_sending: FxHashMap<usize, usize> = FxHashMap::default();
     for (index, message) in all.iter().enumerate().filter(|(_, msg)| msg.begins_step()) {
@@ -291,17 +279,20 @@ fn exchanges(trace: &Trace<'_>, all: &[TracedMessage], usual_delay: u64) -> Vec<
             }
             continue;
         }
-        let joins = |exchange: &&usize| {
-            let requests = &exchanges[**exchange].requests;
-            let start = trace.events[all[requests[0]].sent].at;
-            let is_near = trace.events[message.sent].at.saturating_sub(start) <= usual_delay;
+        let belongs_to = |Exchange { requests, .. }: &Exchange| {
+            let is_near =
+                trace.at(message.sent).saturating_sub(trace.at(all[requests[0]].sent)) <= usual_delay;
             is_near && requests.iter().all(|request| all[*request].to != message.to)
         };
         let key = (message.from, message.kind);
-        let exchange = latest.get(&key).filter(joins).copied().unwrap_or_else(|| {
-            exchanges.push(Exchange { requests: Vec::new(), wants_answer: answered.contains(&message.kind) });
-            exchanges.len() - 1
-        });
+        let exchange = match latest.get(&key) {
+            Some(&exchange) if belongs_to(&exchanges[exchange]) => exchange,
+            _ => {
+                let wants_answer = answered_kinds.contains(&message.kind);
+                exchanges.push(Exchange { requests: Vec::new(), wants_answer });
+                exchanges.len() - 1
+            }
+        };
         exchanges[exchange].requests.push(index);
         latest.insert(key, exchange);
         of_sending.insert(message.sent, exchange);

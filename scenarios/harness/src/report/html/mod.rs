@@ -38,18 +38,18 @@ use serde::Serialize;
 use self::breakpoint::debug_options;
 pub(crate) use self::campaign::CampaignPage;
 use self::cluster::ClusterView;
-use self::comparison::{first_difference, mark_difference, second_run};
+use self::comparison::{first_difference, mark_difference, passing_run_data};
 use self::data::{MAX_EVENTS, run_data};
 use self::drawn::RunData;
 use self::failures::{PrintedFailure, failures};
 pub use self::history::{HistoryPage, Operation, circle};
 use self::log_entries::LogEntry;
 use self::messages::{Messages, TracedMessage};
-use self::past::{CausalPast, past};
-use self::segments::SegmentRole;
+use self::past::CausalPast;
+use self::segments::MessageRole;
 use self::spans::{OutageKind, Span, SpanEnd, SpanKind, spans};
 use self::steps::{ParsedRun, ReportStep, steps};
-use self::trace::{EventKind, Trace};
+use self::trace::{EventKind, TEST_NODE, Trace};
 use self::trail::TrailSubject;
 use self::words::{cut, time};
 use crate::diagnosis::explain::{DecisiveStep, Explanation, FailureEstimate};
@@ -59,6 +59,10 @@ use crate::report::headlines::failing_operation;
 
 /// If only a trace is given, this many log lines make the report treat it as a run of executables.
 const MANY_LOG_LINES: usize = 30;
+
+/// The most characters of the unabridged witness, and of the description of a waiting task.
+const MAX_WITNESS: usize = 20_000;
+const MAX_WAIT: usize = 400;
 
 /// The input for a run's HTML report. Only `trace` is required.
 #[derive(Default)]
@@ -75,7 +79,7 @@ pub struct HtmlReport<'a> {
     pub summary: Option<&'a str>,
     /// The command that replays the run.
     pub replay: Option<&'a str>,
-    /// The arguments that name the run in other commands.
+    /// The arguments that name the run in other commands, such as `kv/x:417`.
     pub reference: Option<&'a str>,
     pub explanation: Option<&'a Explanation>,
     /// The label and the trace of a passing run, for comparison.
@@ -99,12 +103,12 @@ pub(crate) struct TraceExcerpt {
 
 impl TraceExcerpt {
     /// Returns the arguments of the command that debugs the failure, if its server is known.
-    pub(crate) fn debug(&self, reference: &str) -> Option<String> {
-        self.debug_options.as_ref().map(|options| format!("debug {reference} {options}"))
+    pub(crate) fn debug(&self, run_arguments: &str) -> Option<String> {
+        self.debug_options.as_ref().map(|options| format!("debug {run_arguments} {options}"))
     }
 
-    pub(crate) fn debug_line(&self, reference: &str) -> Option<String> {
-        self.debug(reference).map(|arguments| report::command_line("debug", &arguments))
+    pub(crate) fn debug_line(&self, run_arguments: &str) -> Option<String> {
+        self.debug(run_arguments).map(|arguments| report::command_line("debug", &arguments))
     }
 }
 
@@ -114,8 +118,7 @@ struct EmbeddedJson<'a> {
     title: String,
     verdict: String,
     failed: bool,
-    /// The failed tests or program exits. If there are any, they form the headline in place of the
-    /// first line of `witness`.
+    /// The failed tests or program exits. If there are any, they replace the first line of `witness` as the headline.
     failures: Vec<PrintedFailure>,
     /// The titles of the failures that this report does not explain.
     other_failures: Vec<String>,
@@ -157,113 +160,93 @@ struct EmbeddedJson<'a> {
 }
 
 impl HtmlReport<'_> {
-    /// Returns the HTML.
-    ///
-    /// # Errors
-    /// If the text is not a trace.
+    /// Returns the HTML, or an error if the text is not a trace.
     pub(crate) fn html(&self) -> Result<String, String> {
-        let trace = Trace::read(self.trace)?;
-        let found = finding(&trace);
-        let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
-        let other =
-            self.other.map(|(name, text)| Trace::read(text).map(|trace| (name, trace))).transpose()?;
-        let difference = other.as_ref().map(|(_, other)| first_difference(&trace, other));
+        self.with_run(|run| {
+            let passing = self.other.map(|(_, trace)| Trace::read(trace)).transpose()?;
+            // If an operation keeps failing, the report says so before the witness.
+            let stall = self.outcome.and_then(|outcome| failing_operation(outcome.failures.first()?));
+            let witness: Vec<_> = stall.into_iter().chain(run.witness.iter().cloned()).collect();
+            Ok(self.render(&ParsedRun { witness: &witness, ..*run }, passing.as_ref()))
+        })?
+    }
 
-        let messages = Messages::of(&trace);
-        let spans = spans(&trace, self.outcome);
-        let mut past = past(&trace, &spans, violation, messages.usual_delay);
-        // This also reduces `past.known` to the peers whose silence may explain the failure.
-        let silence =
-            silence::confirm(&mut past, &trace, &messages, &spans, other.as_ref().map(|(_, other)| other));
-        let cause = self.outcome.and_then(|outcome| failing_operation(outcome.failures.first()?));
-        let witness =
-            Vec::from_iter(cause.into_iter().chain(violation.into_iter().flat_map(report::witness)));
-        let run = ParsedRun {
-            trace: &trace,
-            messages: &messages,
-            spans: &spans,
-            past: &past,
-            violation,
-            witness: &witness,
-            is_reduced: self.summary.is_some(),
-        };
-        let mut steps = steps(&run);
-        let cluster = self.cluster(&run, other.as_ref().map(|(_, other)| other), &mut steps);
-        if let (Some((_, other)), Some(difference)) = (&other, difference) {
-            mark_difference(&mut steps, &trace, other, difference);
+    /// Scores the steps of `run`, compares it with the `passing` run, and embeds the result in the HTML document.
+    fn render(&self, run: &ParsedRun<'_>, passing: Option<&Trace<'_>>) -> String {
+        let ParsedRun { trace, violation, witness, .. } = *run;
+        let mut steps = steps(run);
+        let cluster = self.cluster_view(run, passing, &mut steps);
+        let mut passing_data = None;
+        if let (Some((name, _)), Some(passing)) = (self.other, passing) {
+            let difference = first_difference(trace, passing);
+            mark_difference(&mut steps, trace, passing, difference);
+            passing_data = Some(passing_run_data(name, passing, run, difference));
         }
-        let mut runs = vec![run_data("this run", &trace, &messages, &past, steps, MAX_EVENTS)];
-        if let Some((name, other)) = &other {
-            runs.push(second_run(name, other, &trace, difference.unwrap_or(0), trace.events[past.end].at));
-        }
+        let silent_peers = silence::silent_peers(run, passing);
+        let mut runs = vec![run_data("this run", run, steps, &silent_peers, MAX_EVENTS)];
+        runs.extend(passing_data);
+        let needs_timeline = cluster.is_none() && run.spans.iter().any(Span::is_operation);
         let title = self.outcome.map_or_else(|| self.title.to_owned(), report::run_name);
+        let verdict_of_trace = if violation.is_some() { "VIOLATED" } else { "TRACE" };
         let data = EmbeddedJson {
-            verdict: self.outcome.map_or_else(|| verdict(violation), report::label),
+            verdict: self.outcome.map_or_else(|| verdict_of_trace.to_owned(), report::label),
             failed: violation.is_some(),
             failures: cluster.as_ref().and(self.outcome).map(failures).unwrap_or_default(),
             other_failures: self.outcome.into_iter().flat_map(report::other_failures).collect(),
-            witness: &witness,
+            witness,
             whole_witness: violation
                 .filter(|violation| !witness.join("\n").ends_with(&violation.witness))
-                .map(|violation| cut(&violation.witness, 20_000)),
+                .map(|violation| cut(&violation.witness, MAX_WITNESS)),
             clues: self.outcome.map_or(&[], |outcome| &outcome.clues),
-            waits: waits(&trace, &witness),
+            waits: waits(run),
             violated: violation.map(check_name),
             claim: self.claim,
-            about: self.about(&title, &trace),
+            about: self.about(&title, trace),
             summary: self.summary,
             replay: self.replay,
-            debug: self
-                .reference
-                .zip(debug_options(&run, self.outcome))
-                .map(|(run, options)| report::command(&format!("debug {run} {options}"))),
-            silence,
+            debug: self.debug_command(run),
+            silence: silence::describe(run, &silent_peers),
             curve: self.explanation.map_or(&[], |explanation| &explanation.curve),
             decision: self.explanation.and_then(|explanation| explanation.step.as_ref()),
-            timeline: (cluster.is_none() && spans.iter().any(|span| span.client.is_some()))
-                .then(|| ClusterView::without_logs(&run, self.outcome)),
+            timeline: needs_timeline.then(|| ClusterView::without_logs(run, self.outcome)),
             title,
             runs,
             cluster,
             hides_other: self.hides_other,
             ..EmbeddedJson::default()
         };
-        Ok(document::page(&data.title, &data, document::ReportKind::Run))
+        document::page(&data.title, &data, document::ReportKind::Run)
+    }
+
+    fn debug_command(&self, run: &ParsedRun<'_>) -> Option<String> {
+        Some(report::command(&format!("debug {} {}", self.reference?, debug_options(run, self.outcome)?)))
     }
 
     /// Formats the steps most relevant to the failure as terminal lines, such as
     /// `[248 ms a] power loss: …`. The HTML report initially shows the same steps.
-    ///
-    /// # Errors
-    /// If the text is not a trace.
     pub(crate) fn cause(&self) -> Result<TraceExcerpt, String> {
         self.with_run(|run| {
             let mut steps = steps(run);
-            let text = match self.cluster(run, None, &mut steps) {
+            let text = match self.cluster_view(run, None, &mut steps) {
                 Some(cluster) => cause::of_cluster(run, &steps, &cluster),
                 None => {
                     let timeline = ClusterView::without_logs(run, self.outcome);
-                    cause::of_linked_run(
-                        run,
-                        &steps,
-                        &waits(run.trace, run.witness),
-                        timeline.trail(TrailSubject::Dispute),
-                    )
+                    cause::of_linked_run(run, &steps, &waits(run), timeline.trail(TrailSubject::Dispute))
                 }
             };
             TraceExcerpt { text, debug_options: debug_options(run, self.outcome) }
         })
     }
 
-    /// Parses and analyses the trace, then calls `look` with the resulting `ParsedRun`.
-    fn with_run<T>(&self, look: impl FnOnce(&ParsedRun<'_>) -> T) -> Result<T, String> {
+    /// Parses and analyses the trace, and passes the result to `use_run`. Fails if the text is not a trace.
+    fn with_run<T>(&self, use_run: impl FnOnce(&ParsedRun<'_>) -> T) -> Result<T, String> {
         let trace = Trace::read(self.trace)?;
-        let found = finding(&trace);
-        let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
-        let (messages, spans) = (Messages::of(&trace), spans(&trace, self.outcome));
-        let past = past(&trace, &spans, violation, messages.usual_delay);
+        let traced_violation = violation_in(&trace);
+        let violation = self.outcome.and_then(|outcome| outcome.violation()).or(traced_violation.as_ref());
+        let messages = Messages::of(&trace);
+        let spans = spans(&trace, self.outcome);
+        let past = CausalPast::of(&trace, &spans, violation, messages.usual_delay);
         let witness = violation.map(report::witness).unwrap_or_default();
-        let is_reduced = self.summary.is_some();
         let run = ParsedRun {
             trace: &trace,
             messages: &messages,
@@ -271,9 +254,9 @@ impl HtmlReport<'_> {
             past: &past,
             violation,
             witness: &witness,
-            is_reduced,
+            is_shrunk: self.summary.is_some(),
         };
-        Ok(look(&run))
+        Ok(use_run(&run))
     }
 
     /// Returns whether the report of this failure should include a passing run for comparison.
@@ -288,25 +271,25 @@ impl HtmlReport<'_> {
     }
 
     /// Returns the overview of a run that is explained by its logs, and adjusts the scores of `steps` to match.
-    fn cluster(
+    fn cluster_view(
         &self,
         run: &ParsedRun<'_>,
         passing: Option<&Trace<'_>>,
         steps: &mut Vec<ReportStep>,
     ) -> Option<ClusterView> {
         // Without the run's result, the kind of story must be guessed from the trace.
-        let has_many_logs = || run.trace.of_kind(trace::EventKind::Log).count() >= MANY_LOG_LINES;
+        let has_many_logs = || run.trace.of_kind(EventKind::Log).count() >= MANY_LOG_LINES;
         let is_cluster =
             self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile.is_explained_by_logs());
-        is_cluster
-            .then(|| ClusterView::of(run, passing, self.outcome))
-            .inspect(|cluster| cluster.weigh(run.trace, steps))
+        if !is_cluster {
+            return None;
+        }
+        let cluster = ClusterView::of(run, passing, self.outcome);
+        cluster.rescore(run.trace, steps);
+        Some(cluster)
     }
 
     /// Returns what the nodes printed and did, as lines for a terminal.
-    ///
-    /// # Errors
-    /// If the text is not a trace.
     pub(crate) fn log(&self, has_messages: bool) -> Result<Vec<String>, String> {
         self.with_run(|run| log::log(run, has_messages))
     }
@@ -317,23 +300,18 @@ impl HtmlReport<'_> {
         if let Some(outcome) = self.outcome {
             parts.extend(outcome.tested.file_system().map(|model| format!("file system {model}")));
         }
-        let end = trace.events.last().map_or(0, |event| event.at);
-        parts.push(format!("{} events in {} (simulated)", trace.count(), time(end)));
+        parts.push(format!("{} events in {} (simulated)", trace.count(), time(trace.end_time())));
         parts.join(" · ")
     }
 }
 
 /// Returns the violation that the trace itself reports, for one whose run is not known.
-fn finding(trace: &Trace<'_>) -> Option<Violation> {
-    let index = trace.events.iter().position(|event| event.kind == trace::EventKind::Finding)?;
+fn violation_in(trace: &Trace<'_>) -> Option<Violation> {
+    let (index, _) = trace.of_kind(EventKind::Finding).next()?;
     let detail = trace.detail(index);
     let message = detail.message.strip_prefix("story: ").unwrap_or(&detail.message);
     let (claim, witness) = message.split_once(": ").unwrap_or((message, message));
     Some(Violation::new(&detail.kind, claim, witness))
-}
-
-fn verdict(violation: Option<&Violation>) -> String {
-    if violation.is_some() { "VIOLATED" } else { "TRACE" }.into()
 }
 
 /// Names the check that has failed. Its claim identifies the failure, but would read like a result.
@@ -343,17 +321,15 @@ fn check_name(violation: &Violation) -> &str {
 
 /// Returns what the tasks of a stalled run wait for, unless the witness has it. The story itself only waits for the
 /// recovery.
-fn waits(trace: &Trace<'_>, witness: &[String]) -> Vec<String> {
-    let waits = (0..trace.events.len()).filter(|index| trace.events[*index].kind == trace::EventKind::Wait);
-    let waits: Vec<String> = waits.map(|index| cut(&trace.detail(index).message, 400)).collect();
+fn waits(ParsedRun { trace, witness, .. }: &ParsedRun<'_>) -> Vec<String> {
+    let waits: Vec<String> = trace
+        .of_kind(EventKind::Wait)
+        .map(|(index, _)| cut(&trace.detail(index).message, MAX_WAIT))
+        .collect();
     if waits.first().is_some_and(|first| witness.contains(first)) {
         return Vec::new();
     }
     // An idle server or a timer says little.
-    let is_idle = |wait: &str| {
-        ["the test itself", "waits for a request", "waits for a timer", "blocking pool"]
-            .iter()
-            .any(|words| wait.contains(words))
-    };
-    waits.into_iter().filter(|wait| !is_idle(wait)).collect()
+    let idle = ["the test itself", "waits for a request", "waits for a timer", "blocking pool"];
+    waits.into_iter().filter(|wait| !idle.iter().any(|words| wait.contains(words))).collect()
 }

@@ -1,149 +1,141 @@
-//! Follows the causes of a violation backwards through the trace, and finds the events that the failing node could not
-//! know of.
+//! Finds the event at which a run failed, the chain of its causes, and the nodes of which the node at fault had only
+//! stale knowledge.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use rustc_hash::FxHashMap;
+use std::collections::BTreeMap;
 
 use super::explained::LocatedDispute;
-use super::{EventKind, Span, Trace};
+use super::{EventKind, Span, TEST_NODE, Trace};
 use crate::outcome::Violation;
-
-/// How the violation came about. Events are given by index.
-#[derive(Debug, Default)]
-pub(super) struct CausalPast {
-    /// The event at which the run went wrong; without a violation, the last one.
-    pub(super) end: usize,
-    /// The node on which it happened; 0 is the test itself.
-    pub(super) node: usize,
-    /// The chain of causes of the violation, the latest first, back to the request or timeout that began it.
-    pub(super) chain: Vec<usize>,
-    /// The node that made the wrong decision: the server that gave a wrong answer.
-    pub(super) decided_by: usize,
-    /// Maps each node of which `decided_by` had only outdated knowledge to its last event that could have influenced
-    /// the decision.
-    pub(super) known: BTreeMap<usize, usize>,
-    /// What the checker found out about a violated history.
-    pub(super) explained: Option<LocatedDispute>,
-}
 
 /// The most messages in a chain of causes.
 const MAX_HOPS: usize = 12;
 
-/// Finds the violation in a trace, and its causes. `usual_delay` is the median latency of a message, in nanoseconds.
-pub(super) fn past(
-    trace: &Trace<'_>,
-    spans: &[Span],
-    violation: Option<&Violation>,
-    usual_delay: u64,
-) -> CausalPast {
-    let mut past = CausalPast { end: trace.events.len() - 1, ..CausalPast::default() };
-    let found = trace.events.iter().position(|event| event.kind == EventKind::Finding);
-    let Some(violation) = violation else { return past };
-    // Use the checker's evidence only if the violated history is the failure that is being explained.
-    let is_its_own = |dispute: &LocatedDispute| {
-        violation.is_of_history() || found.is_none() && !dispute.dispute.is_secondary
-    };
-    past.explained = LocatedDispute::of(trace, spans).filter(is_its_own);
-    let answer = past.explained.as_ref().and_then(|explained| spans[explained.culprit].last);
-    past.end = answer.or(found).unwrap_or(past.end);
-    let mut start = past.end;
-    past.node = match trace.events[start].node {
-        0 => trace.events[start].cause.map_or(0, |cause| trace.events[cause].node),
-        node => node,
-    };
-    if past.node == 0
-        && let Some(node) = named(trace, violation)
-    {
-        // The test reported it, and named a node.
-        past.node = node;
-        let is_of_node = |index: &usize| trace.events[*index].node == node;
-        start = (0..=past.end).rev().find(is_of_node).unwrap_or(start);
-    }
-    past.chain = chain(trace, start, usual_delay);
-    let decided = match past.explained {
-        // The server had decided when it sent its answer.
-        Some(_) => past.chain.iter().copied().find(|index| trace.events[*index].kind == EventKind::Send),
-        None => None,
-    };
-    let decided = decided.unwrap_or(start);
-    // If the event belongs to a check of the test (node 0), blame the node on which the violation happened.
-    past.decided_by = Some(trace.events[decided].node).filter(|node| *node != 0).unwrap_or(past.node);
-    past.known = known(trace, decided, past.decided_by, usual_delay);
-    past
+/// A timer that lasted this many median message latencies counts as a timeout, which begins a chain of causes.
+const TIMEOUT_LATENCIES: u64 = 20;
+
+/// Knowledge of a node is stale after this many median message latencies.
+const STALE_LATENCIES: u64 = 8;
+
+/// How the violation came about. Events and nodes are indices into the trace.
+#[derive(Debug, Default)]
+pub(super) struct CausalPast {
+    /// The event at which the run went wrong; without a violation, the last one.
+    pub(super) end: usize,
+    /// The node on which it went wrong.
+    pub(super) node: usize,
+    /// The chain of causes of the violation, the latest first, back to the request or timeout that began it.
+    pub(super) chain: Vec<usize>,
+    /// The node at fault: the server that gave a wrong answer, or else the node that failed.
+    pub(super) decided_by: usize,
+    /// The nodes of which `decided_by` had stale knowledge, each with its last event that `decided_by` could know of.
+    pub(super) stale_peers: BTreeMap<usize, usize>,
+    /// The operations that contradict each other, if the failure is a violated history.
+    pub(super) dispute: Option<LocatedDispute>,
 }
 
-/// Returns the first node that the violation names.
-fn named(trace: &Trace<'_>, violation: &Violation) -> Option<usize> {
+impl CausalPast {
+    /// Analyses a trace. `usual_delay` is the median latency of a message, in nanoseconds.
+    pub(super) fn of(
+        trace: &Trace<'_>,
+        spans: &[Span],
+        violation: Option<&Violation>,
+        usual_delay: u64,
+    ) -> Self {
+        let events = &trace.events;
+        let Some(violation) = violation else { return Self { end: events.len() - 1, ..Self::default() } };
+        let failure_event = events.iter().position(|event| event.kind == EventKind::Finding);
+        // A history may be violated too, while the report is about another failure.
+        let dispute = LocatedDispute::of(trace, spans).filter(|dispute| {
+            violation.is_of_history() || failure_event.is_none() && !dispute.evidence.is_secondary
+        });
+        let wrong_answer_event = dispute.as_ref().and_then(|dispute| spans[dispute.culprit].last);
+        let end = wrong_answer_event.or(failure_event).unwrap_or(events.len() - 1);
+
+        // If the test itself reported the failure, blame the node that caused the report, or else one that it names.
+        let mut node = events[end].node;
+        let mut last_effect = end;
+        if node == TEST_NODE {
+            node = events[end].cause.map_or(TEST_NODE, |cause| events[cause].node);
+        }
+        if node == TEST_NODE
+            && let Some(named) = first_named_node(trace, violation)
+        {
+            node = named;
+            last_effect = events[..=end].iter().rposition(|event| event.node == named).unwrap_or(end);
+        }
+        let chain = chain_of_causes(trace, last_effect, usual_delay);
+
+        // A server has decided on a wrong answer by the time that it sends it.
+        let last_send = chain.iter().copied().find(|index| events[*index].kind == EventKind::Send);
+        let decision_event = if dispute.is_some() { last_send.unwrap_or(last_effect) } else { last_effect };
+        let decided_by = match events[decision_event].node {
+            TEST_NODE => node,
+            server => server,
+        };
+        let mut stale_peers = stale_knowledge(trace, decision_event, usual_delay);
+        stale_peers.retain(|peer, _| *peer != decided_by && ![*peer, decided_by].contains(&TEST_NODE));
+        Self { end, node, chain, decided_by, stale_peers, dispute }
+    }
+}
+
+fn first_named_node(trace: &Trace<'_>, violation: &Violation) -> Option<usize> {
     let words = violation.witness.split(|c: char| !(c.is_alphanumeric() || c == '-' || c == '_'));
     let mut words = violation.node.as_deref().into_iter().chain(words);
-    words.find_map(|word| trace.node(word).filter(|node| *node != 0))
+    words.find_map(|word| trace.node(word).filter(|node| *node != TEST_NODE))
 }
 
-/// Follows the causes back to a client's request or a long wait; earlier events are merely predecessors.
-fn chain(trace: &Trace<'_>, start: usize, usual_delay: u64) -> Vec<usize> {
-    let clients: BTreeSet<usize> =
-        trace.events.iter().filter(|event| event.kind == EventKind::Client).map(|event| event.node).collect();
-    let mut chain = vec![start];
+/// Follows the causes of `effect` back to a client's request, a timeout or a poll of the test.
+fn chain_of_causes(trace: &Trace<'_>, effect: usize, usual_delay: u64) -> Vec<usize> {
+    let clients = trace.client_nodes();
+    let mut chain = vec![effect];
     let mut hops = 0;
-    for index in trace.causes(start) {
+    for index in trace.causes(effect) {
         let event = &trace.events[index];
         chain.push(index);
-        let waited = event.cause.map_or(0, |cause| event.at.saturating_sub(trace.events[cause].at));
-        let begins = match event.kind {
-            EventKind::Send => {
-                hops += 1;
-                hops == MAX_HOPS || clients.contains(&event.node)
-            }
-            EventKind::Timer => waited > 20 * usual_delay,
-            EventKind::Run => event.node == 0,
-            _ => false,
-        };
-        if begins {
-            break;
+        let waited = event.cause.map_or(0, |cause| event.at.saturating_sub(trace.at(cause)));
+        match event.kind {
+            EventKind::Send if hops + 1 == MAX_HOPS || clients.contains(&event.node) => break,
+            EventKind::Send => hops += 1,
+            EventKind::Timer if waited > TIMEOUT_LATENCIES * usual_delay => break,
+            EventKind::Run if event.node == TEST_NODE => break,
+            _ => {}
         }
     }
     chain
 }
 
-/// Returns each other node's last event that could have influenced the event `decided` on the node `own`. A node is
-/// included only if that event is old and the node has sent a message since.
-fn known(trace: &Trace<'_>, decided: usize, own: usize, usual_delay: u64) -> BTreeMap<usize, usize> {
-    let mut latest: FxHashMap<usize, usize> = FxHashMap::default();
-    // A step may have read whatever an earlier step of its node has written.
-    let before: Vec<Option<usize>> = trace.events[..=decided]
-        .iter()
-        .enumerate()
-        .map(
-            |(index, event)| {
-                if event.kind == EventKind::Run { latest.insert(event.node, index) } else { None }
-            },
-        )
-        .collect();
-    let mut is_known = vec![false; decided + 1];
-    let mut known: BTreeMap<usize, usize> = BTreeMap::new();
-    let mut todo = vec![decided];
-    while let Some(index) = todo.pop() {
-        if std::mem::replace(&mut is_known[index], true) {
-            continue;
+/// Returns each node's last event that happened before `decision` in Lamport's sense, if that event is old and the
+/// node has sent a message since.
+fn stale_knowledge(trace: &Trace<'_>, decision: usize, usual_delay: u64) -> BTreeMap<usize, usize> {
+    // A poll of a task may read whatever the previous poll on its node has written, so it depends on that too.
+    let mut previous_poll = vec![None; decision + 1];
+    let mut last_poll = vec![None; trace.nodes.len()];
+    let mut last_send = vec![None; trace.nodes.len()];
+    for (index, event) in trace.events[..=decision].iter().enumerate() {
+        if event.kind == EventKind::Run {
+            previous_poll[index] = last_poll[event.node];
+            last_poll[event.node] = Some(index);
+        } else if event.kind == EventKind::Send && index < decision {
+            last_send[event.node] = Some(index);
         }
-        let last = known.entry(trace.events[index].node).or_insert(index);
-        *last = index.max(*last);
-        todo.extend(trace.events[index].cause);
-        todo.extend(before[index]);
     }
-    let mut sent: BTreeMap<usize, usize> = BTreeMap::new();
-    for (index, event) in
-        trace.events[..decided].iter().enumerate().filter(|(_, event)| event.kind == EventKind::Send)
-    {
-        sent.insert(event.node, index);
+    // An event depends only on earlier ones, so one backward pass finds all that happened before the decision.
+    let mut happened_before = vec![false; decision + 1];
+    happened_before[decision] = true;
+    let mut last_known = BTreeMap::new();
+    for (index, event) in trace.events[..=decision].iter().enumerate().rev() {
+        if happened_before[index] {
+            last_known.entry(event.node).or_insert(index);
+            for earlier in event.cause.into_iter().chain(previous_poll[index]) {
+                happened_before[earlier] = true;
+            }
+        }
     }
-    let now = trace.events[decided].at;
-    known.retain(|node, last| {
-        let silence = now.saturating_sub(trace.events[*last].at);
-        own != 0 && *node != own && *node != 0 && silence > 8 * usual_delay && sent.get(node) > Some(&*last)
+    last_known.retain(|node, event| {
+        let age = trace.at(decision).saturating_sub(trace.at(*event));
+        age > STALE_LATENCIES * usual_delay && last_send[*node] > Some(*event)
     });
-    known
+    last_known
 }
 
 #[cfg(test)]
@@ -172,11 +164,11 @@ mod tests {
     fn a_wrong_answer_is_found_by_its_operation() {
         let trace = Trace::read(STALE).unwrap();
         let violation = Violation::new("linearizable", "c", "c0 read x = 1, although c1 had written 2");
-        let past = past(&trace, &spans(&trace, None), Some(&violation), 1_000_000);
+        let past = CausalPast::of(&trace, &spans(&trace, None), Some(&violation), 1_000_000);
         let name = |node: usize| &*trace.nodes[node];
         assert_eq!((past.end, name(past.node), name(past.decided_by)), (12, "c", "a"));
         assert_eq!(past.chain, [12, 11, 10, 9, 8, 7], "back to the request of the client");
-        let known: Vec<_> = past.known.iter().map(|(node, last)| (name(*node), *last)).collect();
+        let known: Vec<_> = past.stale_peers.iter().map(|(node, last)| (name(*node), *last)).collect();
         assert_eq!(known, [("b", 1)], "the second message has not arrived");
     }
 
@@ -186,7 +178,7 @@ mod tests {
             format!("{STALE}\n{}", r#"{"id":13,"at":99000000,"node":"world","event":"finding","cause":12}"#);
         let trace = Trace::read(&text).unwrap();
         let violation = Violation::new("claim", "c", "the list of b is empty");
-        let past = past(&trace, &[], Some(&violation), 1_000_000);
+        let past = CausalPast::of(&trace, &[], Some(&violation), 1_000_000);
         assert_eq!((past.end, &*trace.nodes[past.node], past.chain[0]), (15, "b", 5));
     }
 }

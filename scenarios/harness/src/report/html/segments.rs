@@ -6,9 +6,10 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::trace::EventDetail;
 
 /// What a message is to a reader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SegmentRole {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum MessageRole {
     /// A typed call, or its reply.
+    #[default]
     Call,
     /// Bytes of a stream or a datagram.
     Data,
@@ -21,7 +22,7 @@ pub(super) enum SegmentRole {
     Control,
 }
 
-/// One direction of a connection.
+/// One direction of a connection. Each end is a node and a port.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct TcpFlow {
     from: (usize, u64),
@@ -41,7 +42,7 @@ pub(super) struct TcpConnections {
 
 /// A message that was classified.
 pub(super) struct TcpSegment {
-    pub(super) role: SegmentRole,
+    pub(super) role: MessageRole,
     /// The index of the message that this one answers.
     pub(super) answers: Option<usize>,
     /// The index of an earlier, unanswered message that this one continues.
@@ -49,8 +50,8 @@ pub(super) struct TcpSegment {
 }
 
 impl TcpConnections {
-    /// Classifies the message with this index.
-    pub(super) fn send(
+    /// Classifies the message with this index, and remembers it. Messages must be passed in the order of sending.
+    pub(super) fn classify(
         &mut self,
         message: usize,
         from: usize,
@@ -61,20 +62,20 @@ impl TcpConnections {
         let back = TcpFlow { from: flow.to, to: flow.from };
         let (mut answers, mut continues) = (None, None);
         let role = match &*detail.kind {
-            "udp" => SegmentRole::Data,
+            "udp" => MessageRole::Data,
             "tcp syn" => {
                 self.opened.insert(flow, false);
                 self.unanswered.remove(&flow);
-                SegmentRole::Connect
+                MessageRole::Connect
             }
             "tcp syn-ack" => {
                 self.opened.insert(back, true);
-                SegmentRole::Control
+                MessageRole::Control
             }
             // A reset before the server has accepted refuses the connection.
-            "tcp rst" if self.opened.get(&back) == Some(&false) => SegmentRole::Refusal,
-            "tcp rst" => SegmentRole::Reset,
-            "tcp data" if detail.seq.is_some_and(|seq| !self.sent.insert((flow, seq))) => SegmentRole::Resent,
+            "tcp rst" if self.opened.get(&back) == Some(&false) => MessageRole::Refusal,
+            "tcp rst" => MessageRole::Reset,
+            "tcp data" if detail.seq.is_some_and(|seq| !self.sent.insert((flow, seq))) => MessageRole::Resent,
             "tcp data" => {
                 // Data from the side that connected is a request, and data from the other side answers it.
                 if self.opened.contains_key(&flow) {
@@ -82,28 +83,28 @@ impl TcpConnections {
                 } else {
                     answers = self.unanswered.remove(&back);
                 }
-                SegmentRole::Data
+                MessageRole::Data
             }
-            "tcp ack" | "tcp fin" | "tcp probe" | "icmp" => SegmentRole::Control,
-            _ => SegmentRole::Call,
+            "tcp ack" | "tcp fin" | "tcp probe" | "icmp" => MessageRole::Control,
+            _ => MessageRole::Call,
         };
         TcpSegment { role, answers, continues }
     }
 }
 
 /// Returns the name by which a message is grouped with others: for text, its first word.
-pub(super) fn kind(role: SegmentRole, detail: &EventDetail<'_>) -> String {
+pub(super) fn kind(role: MessageRole, detail: &EventDetail<'_>) -> String {
     let word =
         detail.payload.trim_start_matches('"').split(|c: char| !c.is_ascii_alphabetic() && c != '_').next();
     let is_dump = detail.payload.split(' ').next().is_some_and(|first| u8::from_str_radix(first, 16).is_ok());
     match role {
-        SegmentRole::Data | SegmentRole::Resent => {
+        MessageRole::Data | MessageRole::Resent => {
             word.filter(|word| (2..20).contains(&word.len()) && !is_dump).unwrap_or(&detail.kind)
         }
-        SegmentRole::Connect => "failed connection",
-        SegmentRole::Refusal => "refused connection",
-        SegmentRole::Reset => "reset",
-        SegmentRole::Call | SegmentRole::Control => &detail.kind,
+        MessageRole::Connect => "failed connection",
+        MessageRole::Refusal => "refused connection",
+        MessageRole::Reset => "reset",
+        MessageRole::Call | MessageRole::Control => &detail.kind,
     }
     .to_owned()
 }

@@ -4,56 +4,53 @@
 //! A silence may be normal. It is reported only if a message from the peer was lost, and if a message from that peer
 //! does arrive during the same period of a passing run.
 
-use super::words::{list, time};
-use super::{CausalPast, Messages, Span, SpanKind, Trace, TracedMessage};
+use std::collections::BTreeMap;
 
-/// Reduces `past.known` to the silent servers that were heard in the passing run `other`, and returns a sentence about
-/// them.
-pub(super) fn confirm(
-    past: &mut CausalPast,
-    trace: &Trace<'_>,
-    messages: &Messages,
-    spans: &[Span],
-    other: Option<&Trace<'_>>,
-) -> Option<String> {
-    let CausalPast { end, decided_by, .. } = *past;
-    let now = trace.events[end].at;
-    let is_client = |node| spans.iter().any(|span| span.what == SpanKind::Operation && span.node == node);
-    let other = other.map(|other| (other, Messages::of(other)));
-    // `known` has each peer's last event that could have influenced `decided_by`, the node at fault.
-    past.known.retain(|node, last| {
-        let since = trace.events[*last].at;
-        // A node that was down missed messages for another reason.
-        let is_missed = |msg: &TracedMessage| {
-            let is_lost =
-                msg.lost.as_ref().is_some_and(|loss| !matches!(&*loss.why, "NodeDown" | "NoListener"));
-            is_lost && (msg.from, msg.to) == (*node, decided_by) && (*last..end).contains(&msg.sent)
+use super::words::{list, time};
+use super::{Messages, ParsedRun, Trace, TracedMessage};
+
+/// A silence must last this many median message latencies.
+const MIN_LATENCIES: u64 = 20;
+
+/// Returns the silent servers, each with its last event that the node at fault could know of.
+pub(super) fn silent_peers(run: &ParsedRun<'_>, passing: Option<&Trace<'_>>) -> BTreeMap<usize, usize> {
+    let ParsedRun { trace, messages, past, .. } = run;
+    let Some(passing) = passing else { return BTreeMap::new() };
+    let passing_messages = Messages::of(passing);
+    let is_client = |node| run.spans.iter().any(|span| span.is_operation() && span.node == node);
+    let mut peers = past.stale_peers.clone();
+    peers.retain(|&peer, &mut last_known| {
+        let link = [peer, past.decided_by];
+        let (since, until) = (trace.at(last_known), trace.at(past.end));
+        let is_lost = |msg: &TracedMessage| {
+            // A node that was down missed messages for another reason.
+            msg.lost.as_ref().is_some_and(|loss| !matches!(&*loss.why, "NodeDown" | "NoListener"))
+                && [msg.from, msg.to] == link
+                && (last_known..past.end).contains(&msg.sent)
         };
-        let is_heard = |(other, messages): &(&Trace<'_>, Messages)| {
-            let ends = [*node, decided_by].map(|node| other.node(&trace.nodes[node]));
-            let between = messages.all.iter().filter(|msg| [Some(msg.from), Some(msg.to)] == ends);
-            between
-                .filter_map(|msg| msg.arrived)
-                .any(|arrival| (since + 1..now).contains(&other.events[arrival].at))
+        let passing_link = link.map(|node| passing.node(&trace.nodes[node]));
+        let arrives_in_passing_run = |msg: &TracedMessage| {
+            [Some(msg.from), Some(msg.to)] == passing_link
+                && msg.arrived.is_some_and(|arrival| (since + 1..until).contains(&passing.at(arrival)))
         };
-        let is_long = now.saturating_sub(since) > 20 * messages.usual_delay;
-        is_long
-            && !is_client(*node)
-            && !is_client(decided_by)
-            && messages.all.iter().any(is_missed)
-            && other.as_ref().is_some_and(is_heard)
+        until.saturating_sub(since) > MIN_LATENCIES * messages.usual_delay
+            && !link.into_iter().any(is_client)
+            && messages.all.iter().any(is_lost)
+            && passing_messages.all.iter().any(arrives_in_passing_run)
     });
-    // News can also travel through other nodes, so the link has usually been silent for longer than `known` says.
-    let direct = messages.all.iter().filter(|msg| msg.to == decided_by && past.known.contains_key(&msg.from));
-    let last = direct.filter_map(|msg| msg.arrived).filter(|arrival| *arrival <= end).max();
-    let duration = last.map(|last| format!(" for {}", time(now.saturating_sub(trace.events[last].at))));
-    let names: Vec<&str> = past.known.keys().map(|node| trace.called(*node)).collect();
-    (!names.is_empty()).then(|| {
-        format!(
-            "{} had received no message from {}{}",
-            trace.called(decided_by),
-            list(&names),
-            duration.unwrap_or_default()
-        )
-    })
+    peers
+}
+
+/// Returns a sentence about the result of [`silent_peers`], unless that is empty.
+pub(super) fn describe(run: &ParsedRun<'_>, peers: &BTreeMap<usize, usize>) -> Option<String> {
+    let ParsedRun { trace, messages, past, .. } = run;
+    let names: Vec<&str> = peers.keys().map(|node| trace.name_of(*node)).collect();
+    let mut text =
+        format!("{} had received no message from {}", trace.name_of(past.decided_by), list(&names));
+    // News can also travel through other nodes, so measure the silence from the last direct message.
+    let direct = messages.all.iter().filter(|msg| msg.to == past.decided_by && peers.contains_key(&msg.from));
+    if let Some(last) = direct.filter_map(|msg| msg.arrived).filter(|arrival| *arrival <= past.end).max() {
+        text += &format!(" for {}", time(trace.at(past.end).saturating_sub(trace.at(last))));
+    }
+    (!peers.is_empty()).then_some(text)
 }

@@ -1,7 +1,8 @@
 //! Parses a trace into events, keeping only the fields that an HTML report needs.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
@@ -137,7 +138,7 @@ impl EventDetail<'_> {
     /// Returns the error with which a program has ended, as one line.
     pub(super) fn exit_reason(&self) -> String {
         let lines = self.message.lines().filter(|line| !LogLine::is_sdk_message(line.as_bytes()));
-        super::words::join_lines(&lines.into_iter().collect::<Vec<_>>().join("\n"))
+        super::words::join_lines(&lines.collect::<Vec<_>>().join("\n"))
     }
 
     /// Returns a line of a log, after its level unless that is the usual one.
@@ -159,11 +160,12 @@ pub(super) struct TraceEvent {
     pub(super) task: u64,
     /// The index of the event that caused it; for a delivery, the send.
     pub(super) cause: Option<usize>,
-    line: (usize, usize),
+    /// The bytes of its line in the trace's text.
+    line: Range<usize>,
 }
 
 /// A `found` line of the trace, about the value over which a history's operations disagree. Either the preceding
-/// message contains that value, or its presence in a file has changed. The `u8` fields are flags.
+/// message contains that value, or its presence in a file has changed.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct ValueMatch {
@@ -175,14 +177,25 @@ pub(super) struct ValueMatch {
     /// The inode of the file, or `None` for a message.
     pub(super) inode: Option<u64>,
     pub(super) path: String,
-    pub(super) readable: u8,
-    pub(super) synced: u8,
-    pub(super) durable: u8,
-    pub(super) unlinked: u8,
+    /// Whether the file has the value now; whether its bytes are synced; whether its directory entry is durable too.
+    #[serde(deserialize_with = "flag")]
+    pub(super) readable: bool,
+    #[serde(deserialize_with = "flag")]
+    pub(super) synced: bool,
+    #[serde(deserialize_with = "flag")]
+    pub(super) durable: bool,
+    /// Whether the file is deleted, but still open.
+    #[serde(deserialize_with = "flag")]
+    pub(super) unlinked: bool,
     pub(super) copies: u64,
 }
 
-/// A trace that has been read.
+/// Reads a flag, which a trace writes as 0 or 1.
+fn flag<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
+    Ok(u8::deserialize(deserializer)? != 0)
+}
+
+/// A parsed trace. The report refers to events and nodes by their indices in `events` and `nodes`.
 pub(super) struct Trace<'a> {
     text: &'a str,
     pub(super) events: Vec<TraceEvent>,
@@ -193,7 +206,8 @@ pub(super) struct Trace<'a> {
     pub(super) nodes: Vec<String>,
 }
 
-/// The name of the test itself in a trace.
+/// The test itself appears in a trace as a node, with this index and this name.
+pub(super) const TEST_NODE: usize = 0;
 const WORLD: &str = "world";
 
 impl<'a> Trace<'a> {
@@ -202,11 +216,11 @@ impl<'a> Trace<'a> {
         let mut trace =
             Trace { text, events: Vec::new(), value_matches: Vec::new(), nodes: vec![WORLD.into()] };
         let mut by_id: FxHashMap<u64, usize> = FxHashMap::default();
-        let mut nodes = BTreeMap::from([(WORLD.to_owned(), 0)]);
+        let mut nodes = BTreeMap::from([(WORLD.to_owned(), TEST_NODE)]);
         let mut start = 0;
         for (number, line) in text.split_inclusive('\n').enumerate() {
-            let (from, until) = (start, start + line.len());
-            start = until;
+            let bytes = start..start + line.len();
+            start = bytes.end;
             if line.trim().is_empty() {
                 continue;
             }
@@ -224,14 +238,14 @@ impl<'a> Trace<'a> {
                 continue;
             }
             // Causes can only refer to earlier events, so even a corrupt trace has no cycles.
-            let by = if head.sent != 0 { head.sent } else { head.cause };
-            let cause = by_id.get(&by).copied();
+            let cause_id = if head.sent != 0 { head.sent } else { head.cause };
+            let cause = by_id.get(&cause_id).copied();
             if head.id != 0 {
                 by_id.insert(head.id, index);
             }
             let kind = head.event.refined(line);
             let EventHeader { id, at, task, .. } = head;
-            trace.events.push(TraceEvent { id, at, node, kind, task, cause, line: (from, until) });
+            trace.events.push(TraceEvent { id, at, node, kind, task, cause, line: bytes });
         }
         if trace.events.is_empty() {
             return Err("it has no events".into());
@@ -240,8 +254,21 @@ impl<'a> Trace<'a> {
     }
 
     pub(super) fn line(&self, index: usize) -> &'a str {
-        let (from, until) = self.events[index].line;
-        &self.text[from..until]
+        &self.text[self.events[index].line.clone()]
+    }
+
+    /// Returns the virtual time of an event, in nanoseconds.
+    pub(super) fn at(&self, index: usize) -> u64 {
+        self.events[index].at
+    }
+
+    pub(super) fn end_time(&self) -> u64 {
+        self.events.last().map_or(0, |event| event.at)
+    }
+
+    /// Returns the nodes that call operations.
+    pub(super) fn client_nodes(&self) -> BTreeSet<usize> {
+        self.of_kind(EventKind::Client).map(|(_, event)| event.node).collect()
     }
 
     /// Returns the other fields of an event. Fields of an unexpected type count as absent.
@@ -259,8 +286,8 @@ impl<'a> Trace<'a> {
     }
 
     /// Returns the name of a node in a sentence.
-    pub(super) fn called(&self, node: usize) -> &str {
-        if node == 0 { "the test" } else { &self.nodes[node] }
+    pub(super) fn name_of(&self, node: usize) -> &str {
+        if node == TEST_NODE { "the test" } else { &self.nodes[node] }
     }
 
     /// Returns the number of events, without other lines.

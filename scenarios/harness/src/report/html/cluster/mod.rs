@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use stormglass_checker::Sort;
 
-use super::key_lines::TimeWindow;
+use super::key_lines::{self, TimeWindow};
+use super::log_entries::entries;
 use super::steps::{ReportStep, StepKind};
 use super::trail::{Trail, TrailSubject, disputed_trail, ending_trail, is_failure_of_client, trails};
 use super::words::{cut, without_hex};
-use super::{EventKind, LogEntry, OutageKind, ParsedRun, Span, SpanEnd, SpanKind, Trace};
+use super::{EventKind, LogEntry, OutageKind, ParsedRun, SpanEnd, SpanKind, Trace};
 use crate::outcome::{FailureSignature, RunResult};
 
 /// The maximum number of log entries in a report.
@@ -22,6 +23,7 @@ const MAX_OPERATIONS: usize = 4000;
 /// The score of a step that is not shown at first.
 const FOLDED: f64 = 0.5;
 
+/// The lanes, the logs and the *trails*: tables that follow one value or crash through the run.
 #[derive(Default, Serialize)]
 pub(super) struct ClusterView {
     bars: Vec<LaneBar>,
@@ -31,8 +33,7 @@ pub(super) struct ClusterView {
     /// The number of log entries omitted because there were more than `MAX_ENTRIES`.
     left_out: usize,
     pub(super) trails: Vec<Trail>,
-    /// Whether a client failed with a message that names a value, such as an order id, that could
-    /// be traced through the run. The report then shows that trail instead of `key_lines`.
+    /// Whether a client's failure names a value, such as an order id, whose trail is the first. It replaces `key_lines`.
     pub(super) is_explained_by_trail: bool,
 }
 
@@ -52,58 +53,50 @@ impl ClusterView {
     /// Builds the view. `passing` is a passing run of the same story, which shows what log lines are normal.
     pub(super) fn of(run: &ParsedRun<'_>, passing: Option<&Trace<'_>>, outcome: Option<&RunResult>) -> Self {
         let identities = &outcome.map(RunResult::identities).unwrap_or_default();
-        let mut logs = super::log_entries::entries(run.trace);
-        let at = |event: usize| run.trace.events[event].at;
-        let first_fault =
-            run.spans.iter().find(|span| span.what == SpanKind::Fault && span.first <= run.past.end);
-        let window = TimeWindow {
-            first_fault: first_fault.map_or(0, |span| at(span.first)),
-            violation: at(run.past.end),
-        };
+        let mut logs = entries(run.trace);
         let mut trails = trails(run, &logs, identities);
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
-        let mut ending = None;
+        // The trails of a named value and of a crash quote the log, so they need no key lines.
+        let mut needs_key_lines = !is_explained_by_trail;
         if !is_explained_by_trail {
             trails.splice(..0, disputed_trail(run, &logs, outcome));
-            ending = outcome.and_then(|result| ending_trail(run, &logs, result));
-        }
-        // These trails already quote the log, so they need no key lines.
-        let has_own_lines = is_explained_by_trail || ending.is_some();
-        if let Some(ending) = ending {
-            trails.retain(|trail| trail.value.is_some() || trail.title.is_some());
-            trails.insert(0, ending);
+            if let Some(ending) = outcome.and_then(|result| ending_trail(run, &logs, result)) {
+                // It replaces the trail that has only the last faults.
+                trails.retain(|trail| trail.value.is_some() || trail.title.is_some());
+                trails.insert(0, ending);
+                needs_key_lines = false;
+            }
         }
         if let Some(FailureSignature::Test { .. }) = identities.first() {
-            // Exclude the test runner's output from the key lines, because the headline already
-            // shows the important part.
+            // The headline already shows the important part of a test runner's output.
             for entry in logs.iter_mut().filter(|entry| entry.node == run.past.node) {
                 entry.is_shown_elsewhere = true;
             }
         }
-        let chosen = match has_own_lines {
-            true => Vec::new(),
-            false => super::key_lines::choose(
-                &logs,
-                &passing.map(super::log_entries::entries).unwrap_or_default(),
-                window,
-            ),
-        };
-        let chosen: Vec<usize> = chosen.into_iter().map(|index| logs[index].event).collect();
+        let mut key_events = Vec::new();
+        if needs_key_lines {
+            let start = run.faults().next().map_or(0, |fault| run.trace.at(fault.first));
+            let window = TimeWindow { start, violation: run.trace.at(run.past.end) };
+            let chosen = key_lines::choose(&logs, &passing.map(entries).unwrap_or_default(), window);
+            key_events.extend(chosen.into_iter().map(|index| logs[index].event));
+        }
         let left_out = logs.len().saturating_sub(MAX_ENTRIES);
         if left_out > 0 {
             // Keep the key lines, and then the entries nearest to the failure.
-            logs.order_by_key(|entry| (!chosen.contains(&entry.event), entry.event.abs_diff(run.past.end)));
+            logs.order_by_key(|entry| {
+                (!key_events.contains(&entry.event), entry.event.abs_diff(run.past.end))
+            });
             logs.truncate(MAX_ENTRIES);
             logs.order_by_key(|entry| entry.event);
         }
-        let key_lines = (0..logs.len()).filter(|index| chosen.contains(&logs[*index].event)).collect();
+        let key_lines = (0..logs.len()).filter(|index| key_events.contains(&logs[*index].event)).collect();
         Self { bars: bars(run), key_lines, logs, left_out, trails, is_explained_by_trail }
     }
 
     /// Returns only the lanes and the trail of a violated history, for a run that is explained by its messages.
     pub(super) fn without_logs(run: &ParsedRun<'_>, outcome: Option<&RunResult>) -> Self {
-        let trail = disputed_trail(run, &super::log_entries::entries(run.trace), outcome);
+        let trail = disputed_trail(run, &entries(run.trace), outcome);
         Self { bars: bars(run), trails: trail.into_iter().collect(), ..Self::default() }
     }
 
@@ -112,59 +105,53 @@ impl ClusterView {
     }
 
     /// Adjusts the scores of the steps, so that the key log lines rank high, and other lines and binary data rank low.
-    pub(super) fn weigh(&self, trace: &Trace<'_>, steps: &mut Vec<ReportStep>) {
+    pub(super) fn rescore(&self, trace: &Trace<'_>, steps: &mut Vec<ReportStep>) {
         let entry = |step: &ReportStep| self.logs.binary_search_by_key(&step.first, |entry| entry.event).ok();
-        let is_log = |step: &ReportStep| {
-            step.look == StepKind::Note && trace.events[step.first].kind == EventKind::Log
-        };
-        steps.retain(|step| !is_log(step) || entry(step).is_some());
-        let clients: BTreeSet<_> = trace.of_kind(EventKind::Client).map(|(_, event)| event.node).collect();
+        // A log line without an entry continues a stack trace, or was left out.
+        steps.retain(|step| {
+            step.kind != StepKind::Note
+                || trace.events[step.first].kind != EventKind::Log
+                || entry(step).is_some()
+        });
+        let clients = trace.client_nodes();
         let mut losses = 0.0;
-        for step in steps.iter_mut().rev() {
-            if let Some(index) = entry(step)
-                && is_log(step)
+        for step in steps.iter_mut().rev().filter(|step| step.kind != StepKind::Violation) {
+            let folded = step.score.min(FOLDED);
+            if step.kind == StepKind::Note
+                && let Some(index) = entry(step)
             {
-                step.text = format!("{}: {}", trace.called(step.node), cut(&self.logs[index].message, 200));
-                step.score = if self.key_lines.contains(&index) { 8.0 } else { step.score.min(FOLDED) };
+                step.text = format!("{}: {}", trace.name_of(step.node), cut(&self.logs[index].message, 200));
+                step.score = if self.key_lines.contains(&index) { 8.0 } else { folded };
                 continue;
             }
-            let plain = without_hex(&step.text);
-            match step.look {
-                StepKind::Message | StepKind::Disk if plain != step.text => {
-                    step.score = step.score.min(FOLDED)
-                }
-                StepKind::Message | StepKind::Disk => step.score /= 5.0,
-                StepKind::Operation if !step.is_wrong => step.score /= 3.0,
+            let text = without_hex(&step.text);
+            let is_binary = text != step.text;
+            step.text = text;
+            let is_of_client = clients.contains(&step.node);
+            match (step.kind, trace.events[step.first].kind) {
+                (StepKind::Message | StepKind::Disk, _) if is_binary => step.score = folded,
+                (StepKind::Message | StepKind::Disk, _) => step.score /= 5.0,
+                (StepKind::Operation, _) if !step.is_wrong => step.score /= 3.0,
+                (StepKind::State, _) => step.score /= 1.25,
                 // An adapter is stopped at each timeout, which its unanswered operation already shows.
-                StepKind::Note
-                    if trace.events[step.first].kind == EventKind::Node && clients.contains(&step.node) =>
-                {
-                    step.score = step.score.min(FOLDED)
-                }
-                StepKind::State => step.score /= 1.25,
-                StepKind::Fault
-                    if trace.events[step.first].kind == EventKind::Clock && clients.contains(&step.node) =>
-                {
-                    step.score /= 2.0
-                }
+                (StepKind::Note, EventKind::Node) if is_of_client => step.score = folded,
+                (StepKind::Fault, EventKind::Clock) if is_of_client => step.score /= 2.0,
                 // The further back a loss of data is, the lower it ranks.
-                StepKind::Loss if step.score > FOLDED => {
+                (StepKind::Loss, _) if step.score > FOLDED => {
                     losses += 1.0;
                     step.score /= losses;
                 }
                 _ => {}
             }
-            if step.look != StepKind::Violation {
-                step.text = plain;
-            }
         }
+        // If a trail explains the failure, its rows outrank all other steps.
         if !self.is_explained_by_trail {
             return;
         }
-        let Some(trail) = self.trails.first() else { return };
-        for step in steps.iter_mut().filter(|step| step.look != StepKind::Violation) {
+        let trail = &self.trails[0];
+        for step in steps.iter_mut().filter(|step| step.kind != StepKind::Violation) {
             let is_in_trail = trail.rows.iter().any(|row| row.is_shown && row.event == step.first);
-            step.score = match step.look {
+            step.score = match step.kind {
                 StepKind::Fault if is_in_trail => 12.0,
                 _ if is_in_trail => 8.0,
                 StepKind::Note => step.score.min(FOLDED),
@@ -176,26 +163,16 @@ impl ClusterView {
 
 fn bars(run: &ParsedRun<'_>) -> Vec<LaneBar> {
     let ParsedRun { trace, spans, past, .. } = run;
-    let end = trace.events.len() - 1;
-    let bar = |span: &Span, look, last: usize| LaneBar {
-        node: span.node,
-        from: trace.events[span.first].at,
-        until: trace.events[last].at,
-        look,
-        label: span.short.clone(),
-        text: cut(&span.text, 160),
-    };
-    let mut bars = lives(trace);
+    let mut bars = uptime_bars(trace);
     // A long run shows only a sample of its ordinary operations, and of its lost writes (`missing`).
     let stride = spans.len().div_ceil(MAX_OPERATIONS);
-    let missing = past
-        .explained
-        .iter()
-        .flat_map(|dispute| dispute.missing.iter().step_by(1 + dispute.missing.len() / MAX_OPERATIONS));
-    let missing: BTreeSet<_> = missing.into_iter().collect();
+    let mut missing: BTreeSet<usize> = BTreeSet::new();
+    if let Some(dispute) = &past.dispute {
+        missing.extend(dispute.missing.iter().step_by(1 + dispute.missing.len() / MAX_OPERATIONS));
+    }
     for (index, span) in spans.iter().enumerate() {
-        let is_wrong = past.explained.as_ref().is_some_and(|found| found.contradiction.contains(&index));
-        let look = match (span.what, span.answer) {
+        let is_wrong = past.dispute.as_ref().is_some_and(|dispute| dispute.contradiction.contains(&index));
+        let look = match (span.kind, span.outcome) {
             (SpanKind::Fault, _) if span.outage == Some(OutageKind::Down) => "down",
             (SpanKind::Fault, _) => "fault",
             (SpanKind::Operation, _) if is_wrong => "contradicts",
@@ -207,20 +184,17 @@ fn bars(run: &ParsedRun<'_>) -> Vec<LaneBar> {
             (SpanKind::State, _) if span.is_leader => "leader",
             (SpanKind::State | SpanKind::Exit, _) => continue,
         };
-        bars.push(bar(span, look, span.last.unwrap_or(end)));
         // A partition is drawn in the lanes of one side, so its label names the nodes of the other side.
-        if let Some(bar) = bars.last_mut()
-            && span.outage == Some(OutageKind::CutOff)
-        {
-            bar.label = span.text.trim_start_matches("is ").to_owned();
-        }
+        let is_partition = span.outage == Some(OutageKind::CutOff);
+        let label = if is_partition { span.text.trim_start_matches("is ") } else { &span.label }.to_owned();
+        let (from, until) = (trace.at(span.first), span.last.map_or(trace.end_time(), |last| trace.at(last)));
+        bars.push(LaneBar { node: span.node, from, until, look, label, text: cut(&span.text, 160) });
     }
     bars
 }
 
-/// Returns the intervals in which the nodes ran.
-fn lives(trace: &Trace<'_>) -> Vec<LaneBar> {
-    let end = trace.events.last().map_or(0, |event| event.at);
+fn uptime_bars(trace: &Trace<'_>) -> Vec<LaneBar> {
+    let end = trace.end_time();
     let mut bars: Vec<LaneBar> = Vec::new();
     let mut running = BTreeMap::new();
     for (index, event) in trace.of_kind(EventKind::Node) {

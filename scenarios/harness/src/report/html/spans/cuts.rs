@@ -4,50 +4,53 @@
 use std::collections::BTreeMap;
 
 use super::{OutageKind, Span, SpanKind};
-use crate::report::html::Trace;
 use crate::report::html::words::list;
+use crate::report::html::{TEST_NODE, Trace};
+
+/// One direction of a link: the sending node and the receiving node.
+pub(super) type Link = (usize, usize);
 
 #[derive(Default)]
 pub(super) struct CutLinks {
-    /// The event that cut each link, by its ends.
-    open: BTreeMap<(usize, usize), usize>,
+    /// The links that are cut now, each with the event that cut it.
+    open: BTreeMap<Link, usize>,
     /// The partitions, by the times at which their links were cut and restored.
     closed: BTreeMap<(u64, Option<u64>), Partition>,
 }
 
-#[derive(Default)]
+/// Links that were cut from the event `first` to the event `last`.
 struct Partition {
-    first: Option<usize>,
+    first: usize,
     last: Option<usize>,
-    links: Vec<(usize, usize)>,
+    links: Vec<Link>,
 }
 
 impl CutLinks {
-    /// Records the change of a link from the node of the event.
-    pub(super) fn change(&mut self, trace: &Trace<'_>, index: usize, to: usize, what: &str) {
-        let link = (trace.events[index].node, to);
-        match what {
+    /// Records the `link` event with this index.
+    pub(super) fn record(&mut self, trace: &Trace<'_>, index: usize) {
+        let detail = trace.detail(index);
+        let link = (trace.events[index].node, trace.node(&detail.to).unwrap_or(TEST_NODE));
+        match &*detail.what {
             "cut" | "hold" => _ = self.open.entry(link).or_insert(index),
             "mend" | "release" => {
-                let Some(first) = self.open.remove(&link) else { return };
-                self.close(trace, link, first, Some(index));
-                // A partial heal starts a new partition.
-                let is_part = |other: &usize| trace.events[*other].at == trace.events[first].at;
-                let rest = self.open.iter().filter(|(_, other)| is_part(other));
-                let rest: Vec<_> = rest.map(|(link, other)| (*link, *other)).collect();
-                for (link, first) in rest {
-                    self.close(trace, link, first, Some(index));
-                    self.open.insert(link, index);
+                let Some(cut) = self.open.remove(&link) else { return };
+                self.close(trace, link, cut, Some(index));
+                // After a partial heal, the links that remain cut form a new partition.
+                for (other_link, other_cut) in self.open.clone() {
+                    if trace.at(other_cut) == trace.at(cut) {
+                        self.close(trace, other_link, other_cut, Some(index));
+                        self.open.insert(other_link, index);
+                    }
                 }
             }
             _ => {}
         }
     }
 
-    fn close(&mut self, trace: &Trace<'_>, link: (usize, usize), first: usize, last: Option<usize>) {
-        let key = (trace.events[first].at, last.map(|last| trace.events[last].at));
-        let partition = self.closed.entry(key).or_default();
-        partition.first = Some(partition.first.map_or(first, |known| known.min(first)));
+    fn close(&mut self, trace: &Trace<'_>, link: Link, first: usize, last: Option<usize>) {
+        let key = (trace.at(first), last.map(|last| trace.at(last)));
+        let partition = self.closed.entry(key).or_insert(Partition { first, last, links: Vec::new() });
+        partition.first = partition.first.min(first);
         partition.last = partition.last.max(last);
         partition.links.push(link);
     }
@@ -59,19 +62,13 @@ impl CutLinks {
             self.close(trace, link, first, None);
         }
         let mut spans = Vec::new();
-        for ((from, until), partition) in self.closed {
-            let Partition { first: Some(first), last, mut links } = partition else { continue };
+        for ((from, until), Partition { first, last, mut links }) in self.closed {
             if until == Some(from) {
                 continue;
             }
             while let Some(node) = most_affected(&links) {
-                let text = losses(trace, node, &links);
+                spans.push(cut_off_span(trace, node, &links, first, last));
                 links.retain(|(from, to)| *from != node && *to != node);
-                spans.push(Span {
-                    last,
-                    outage: Some(OutageKind::CutOff),
-                    ..Span::new(SpanKind::Fault, node, first, text, "cut off")
-                });
             }
         }
         spans
@@ -79,7 +76,7 @@ impl CutLinks {
 }
 
 /// Returns the node with the most of these links; the first on a tie.
-pub(super) fn most_affected(links: &[(usize, usize)]) -> Option<usize> {
+pub(super) fn most_affected(links: &[Link]) -> Option<usize> {
     let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
     for (from, to) in links {
         *counts.entry(*from).or_default() += 1;
@@ -88,28 +85,32 @@ pub(super) fn most_affected(links: &[(usize, usize)]) -> Option<usize> {
     counts.into_iter().max_by_key(|(node, count)| (*count, std::cmp::Reverse(*node))).map(|(node, _)| node)
 }
 
-/// Says from whom a node is cut off, in which direction.
-pub(super) fn losses(trace: &Trace<'_>, node: usize, links: &[(usize, usize)]) -> String {
-    // For each peer: whether the link to it is cut, and whether the link from it is.
-    let mut peers: BTreeMap<usize, (bool, bool)> = BTreeMap::new();
-    for (from, to) in links {
-        if *from == node {
-            peers.entry(*to).or_default().0 = true;
-        } else if *to == node {
-            peers.entry(*from).or_default().1 = true;
+/// Returns a span that says from whom `node` is cut off, in which direction. Its text is empty if it lost no link.
+pub(super) fn cut_off_span(
+    trace: &Trace<'_>,
+    node: usize,
+    cut: &[Link],
+    first: usize,
+    last: Option<usize>,
+) -> Span {
+    let (mut both, mut outgoing, mut incoming) = (Vec::new(), Vec::new(), Vec::new());
+    for peer in 0..trace.nodes.len() {
+        match (cut.contains(&(node, peer)), peer != node && cut.contains(&(peer, node))) {
+            (true, true) => both.push(trace.name_of(peer)),
+            (true, false) => outgoing.push(trace.name_of(peer)),
+            (false, true) => incoming.push(trace.name_of(peer)),
+            (false, false) => {}
         }
     }
-    let ways = [
-        ((true, true), "is cut off from"),
-        ((true, false), "cannot reach"),
-        ((false, true), "does not hear"),
-    ];
-    let parts = ways.into_iter().filter_map(|(way, verb)| {
-        let names = peers.iter().filter(|(_, found)| **found == way).map(|(peer, _)| trace.called(*peer));
-        let names: Vec<&str> = names.collect();
-        (!names.is_empty()).then(|| format!("{verb} {}", list(&names)))
-    });
-    parts.collect::<Vec<_>>().join(", ")
+    let mut parts = Vec::new();
+    for (verb, peers) in [("is cut off from", both), ("cannot reach", outgoing), ("does not hear", incoming)]
+    {
+        if !peers.is_empty() {
+            parts.push(format!("{verb} {}", list(&peers)));
+        }
+    }
+    let span = Span::new(SpanKind::Fault, node, first, parts.join(", "), "cut off");
+    Span { last, outage: Some(OutageKind::CutOff), ..span }
 }
 
 #[cfg(test)]

@@ -3,16 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cuts::{losses, most_affected};
-use super::{OutageKind, Span, SpanKind};
+use super::Span;
+use super::cuts::{Link, cut_off_span, most_affected};
 use crate::faults::InjectedFault;
-use crate::outcome::RunResult;
-use crate::report::html::{EventKind, Trace};
+use crate::report::html::{EventKind, TEST_NODE, Trace};
 use crate::weather::Kind as FaultKind;
 
 /// The events between which one direction of a link was cut.
 struct CutLink {
-    ends: (usize, usize),
+    ends: Link,
     first: usize,
     last: Option<usize>,
 }
@@ -24,92 +23,74 @@ pub(super) struct InjectedPartitions {
     pub(super) events: BTreeSet<usize>,
 }
 
-#[derive(Default)]
-pub(super) struct InjectedSpans {
-    faults: Vec<InjectedFault>,
-}
-
-impl InjectedSpans {
-    pub(super) fn of(outcome: Option<&RunResult>) -> Self {
-        Self { faults: outcome.map(|run| run.faults.clone()).unwrap_or_default() }
-    }
-
-    /// Gives a name and an end to the faults of which the trace has only a note.
-    pub(super) fn add_ends(&self, trace: &Trace<'_>, spans: &mut [Span]) {
-        for span in spans.iter_mut().filter(|span| trace.events[span.first].kind == EventKind::Note) {
-            let at = trace.events[span.first].at;
-            let may_name = |name: &String| trace.node(name).is_none_or(|node| node == span.node);
-            let own = self.faults.iter().filter(|fault| {
-                fault.storm_began_ns + fault.at_ns == at && fault.struck.nodes.iter().any(may_name)
-            });
-            // If several faults match the note, its end stays unknown.
-            if let [fault] = own.collect::<Vec<_>>()[..]
-                && fault.lasts_ns > 0
-                && !fault.kind.is_instant()
-            {
-                fault.kind.name().noun.clone_into(&mut span.short);
-                span.last = event_at(trace, at.saturating_add(fault.lasts_ns));
-            }
+/// Gives a label and an end to the faults of which the trace has only a note.
+pub(super) fn add_ends_of_notes(trace: &Trace<'_>, faults: &[InjectedFault], spans: &mut [Span]) {
+    for span in spans.iter_mut().filter(|span| trace.events[span.first].kind == EventKind::Note) {
+        let at = trace.at(span.first);
+        let may_be_its_node = |name: &String| trace.node(name).is_none_or(|node| node == span.node);
+        let matching = faults.iter().filter(|fault| {
+            fault.storm_began_ns + fault.at_ns == at && fault.struck.nodes.iter().any(may_be_its_node)
+        });
+        // If several faults match the note, its end stays unknown.
+        if let [fault] = matching.collect::<Vec<_>>()[..]
+            && fault.lasts_ns > 0
+            && !fault.kind.is_instant()
+        {
+            fault.kind.name().noun.clone_into(&mut span.label);
+            span.last = first_event_from(trace, at.saturating_add(fault.lasts_ns));
         }
     }
+}
 
-    /// Returns a span for each node on the smaller side of each injected partition.
-    pub(super) fn partitions(&self, trace: &Trace<'_>) -> InjectedPartitions {
-        let (links, mut found) = (cut_links(trace), InjectedPartitions::default());
-        let at = |event: usize| trace.events[event].at;
-        for fault in self.faults.iter().filter(|fault| fault.kind == FaultKind::Partitions) {
-            let from = fault.storm_began_ns + fault.at_ns;
-            let until = from.saturating_add(fault.lasts_ns);
-            let lasting = links
-                .iter()
-                .filter(|link| at(link.first) <= from && link.last.is_none_or(|last| at(last) >= until));
-            // The partition cuts `struck.nodes` off from `struck.from`.
-            let mut sides = [&fault.struck.nodes, &fault.struck.from]
-                .map(|side| side.iter().filter_map(|name| trace.node(name)).collect::<Vec<_>>());
+/// Returns a span for each node on the smaller side of each injected partition.
+pub(super) fn injected_partitions(trace: &Trace<'_>, faults: &[InjectedFault]) -> InjectedPartitions {
+    let all_cuts = cut_links(trace);
+    let nodes = |names: &[String]| -> Vec<_> { names.iter().filter_map(|name| trace.node(name)).collect() };
+    let mut partitions = InjectedPartitions::default();
+    for fault in faults.iter().filter(|fault| fault.kind == FaultKind::Partitions) {
+        let start = fault.storm_began_ns + fault.at_ns;
+        let end = start.saturating_add(fault.lasts_ns);
+        // The partition's cuts are those that last for its whole duration, and lead from one side to the other.
+        let mut cuts: Vec<_> = all_cuts.iter().filter(|cut| trace.at(cut.first) <= start).collect();
+        cuts.retain(|cut| cut.last.is_none_or(|last| trace.at(last) >= end));
+        let is_new = |cut: &&&CutLink| trace.at(cut.first) == start;
+        let (isolated, others) = if fault.struck.from.is_empty() {
             // The log does not name the other side, so assume that the node which lost most links was isolated.
-            if fault.struck.from.is_empty() {
-                let new: Vec<_> =
-                    lasting.clone().filter(|link| at(link.first) == from).map(|link| link.ends).collect();
-                sides = [most_affected(&new).into_iter().collect(), (0..trace.nodes.len()).collect()];
-            }
-            let crosses = |one, other| sides[0].contains(&one) && sides[1].contains(&other);
-            let own: Vec<_> = lasting
-                .filter(|link| {
-                    crosses(link.ends.0, link.ends.1)
-                        || !fault.struck.one_way && crosses(link.ends.1, link.ends.0)
-                })
-                .collect();
-            found.events.extend(own.iter().flat_map(|link| [link.first].into_iter().chain(link.last)));
-            let Some(first) =
-                own.iter().map(|link| link.first).find(|event| at(*event) == from).or(event_at(trace, from))
-            else {
-                continue;
-            };
-            let ends: Vec<_> = own.iter().map(|link| link.ends).collect();
-            for &node in &sides[usize::from(sides[1].len() < sides[0].len())] {
-                let span = Span::new(SpanKind::Fault, node, first, losses(trace, node, &ends), "cut off");
-                if !span.text.is_empty() && until > from {
-                    found.spans.push(Span {
-                        last: event_at(trace, until),
-                        outage: Some(OutageKind::CutOff),
-                        ..span
-                    });
-                }
+            let new_links: Vec<_> = cuts.iter().filter(is_new).map(|cut| cut.ends).collect();
+            (most_affected(&new_links).into_iter().collect(), (0..trace.nodes.len()).collect())
+        } else {
+            (nodes(&fault.struck.nodes), nodes(&fault.struck.from))
+        };
+        let crosses = |from: &usize, to: &usize| isolated.contains(from) && others.contains(to);
+        cuts.retain(|CutLink { ends: (from, to), .. }| {
+            crosses(from, to) || !fault.struck.one_way && crosses(to, from)
+        });
+        partitions.events.extend(cuts.iter().flat_map(|cut| [cut.first].into_iter().chain(cut.last)));
+
+        let first = cuts.iter().find(is_new).map(|cut| cut.first).or(first_event_from(trace, start));
+        let Some(first) = first else { continue };
+        let links: Vec<_> = cuts.iter().map(|cut| cut.ends).collect();
+        let smaller_side = if others.len() < isolated.len() { &others } else { &isolated };
+        for &node in smaller_side {
+            let span = cut_off_span(trace, node, &links, first, first_event_from(trace, end));
+            if !span.text.is_empty() && end > start {
+                partitions.spans.push(span);
             }
         }
-        found
     }
+    partitions
 }
 
-fn event_at(trace: &Trace<'_>, time: u64) -> Option<usize> {
-    Some(trace.events.partition_point(|event| event.at < time)).filter(|event| *event < trace.events.len())
+fn first_event_from(trace: &Trace<'_>, time: u64) -> Option<usize> {
+    let event = trace.events.partition_point(|event| event.at < time);
+    (event < trace.events.len()).then_some(event)
 }
 
 fn cut_links(trace: &Trace<'_>) -> Vec<CutLink> {
     let (mut links, mut open) = (Vec::new(), BTreeMap::new());
     for (index, event) in trace.of_kind(EventKind::Link) {
         let detail = trace.detail(index);
-        let ends = (event.node, trace.node(&detail.to).unwrap_or(0));
+        let ends = (event.node, trace.node(&detail.to).unwrap_or(TEST_NODE));
         if detail.what == "cut" {
             open.entry(ends).or_insert_with(Vec::new).push(links.len());
             links.push(CutLink { ends, first: index, last: None });

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use stormglass_checker::Sort;
 
 use self::cuts::CutLinks;
-use self::injected::InjectedSpans;
+use self::injected::{add_ends_of_notes, injected_partitions};
 use super::trace::EventDetail;
 use super::words::{clock_fault, disk_fault, first_word};
 use super::{EventKind, Trace};
@@ -52,7 +52,7 @@ pub(super) enum SpanEnd {
 /// Something that lasts from one event to another, or to the end of the run.
 #[derive(Debug)]
 pub(super) struct Span {
-    pub(super) what: SpanKind,
+    pub(super) kind: SpanKind,
     pub(super) outage: Option<OutageKind>,
     pub(super) node: usize,
     pub(super) first: usize,
@@ -60,10 +60,10 @@ pub(super) struct Span {
     /// A predicate for the node, such as `is paused`; for operations, the operation with its result.
     pub(super) text: String,
     /// A short label for the diagram.
-    pub(super) short: String,
-    /// The client and the number of an operation.
-    pub(super) client: Option<(u64, u64)>,
-    pub(super) answer: SpanEnd,
+    pub(super) label: String,
+    /// The client of an operation, and how the operation ended.
+    pub(super) client: Option<u64>,
+    pub(super) outcome: SpanEnd,
     /// Whether it is a state in which the node leads.
     pub(super) is_leader: bool,
     /// The lane in which it is drawn. States with different names have different lanes.
@@ -72,28 +72,47 @@ pub(super) struct Span {
 
 impl Span {
     /// Creates a span without an end.
-    pub(super) fn new(what: SpanKind, node: usize, first: usize, text: String, short: &str) -> Span {
+    pub(super) fn new(kind: SpanKind, node: usize, first: usize, text: String, label: &str) -> Span {
         Span {
-            what,
+            kind,
             outage: None,
             node,
             first,
             last: None,
             text,
-            short: short.to_owned(),
+            label: label.to_owned(),
             client: None,
-            answer: SpanEnd::Unknown,
+            outcome: SpanEnd::Unknown,
             is_leader: false,
             lane: 0,
         }
     }
+
+    pub(super) fn is_fault(&self) -> bool {
+        self.kind == SpanKind::Fault
+    }
+
+    pub(super) fn is_operation(&self) -> bool {
+        self.kind == SpanKind::Operation
+    }
+
+    /// Returns the event that has ended an operation, unless its outcome is unknown.
+    pub(super) fn known_end(&self) -> Option<usize> {
+        if self.outcome == SpanEnd::Unknown { None } else { self.last }
+    }
+
+    /// Returns the event at which a list shows it: the end of an operation with a known outcome, or else the start.
+    pub(super) fn listed_at(&self) -> usize {
+        self.known_end().unwrap_or(self.first)
+    }
 }
 
-/// Returns all spans of a run, in the order in which they began.
+/// Returns all spans of a run, in the order in which they began. The injector's log, in `outcome`, adds the faults that
+/// the trace does not describe fully.
 pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span> {
-    let record = InjectedSpans::of(outcome);
-    let recorded = record.partitions(trace);
-    let mut reader = SpanReader { trace, spans: Vec::new(), open: BTreeMap::new(), names: Vec::new() };
+    let injected = outcome.map_or(&[][..], |run| &run.faults);
+    let partitions = injected_partitions(trace, injected);
+    let mut reader = SpanReader { trace, spans: Vec::new(), open: BTreeMap::new(), state_names: Vec::new() };
     let mut cuts = CutLinks::default();
     for (index, event) in trace.events.iter().enumerate() {
         match event.kind {
@@ -103,26 +122,22 @@ pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span>
             EventKind::Note => reader.note(index),
             EventKind::State => reader.state(index),
             EventKind::Client => reader.operation(index),
-            EventKind::Link if !recorded.events.contains(&index) => {
-                let detail = trace.detail(index);
-                cuts.change(trace, index, trace.node(&detail.to).unwrap_or(0), &detail.what);
-            }
+            EventKind::Link if !partitions.events.contains(&index) => cuts.record(trace, index),
             _ => {}
         }
     }
     let mut spans = reader.spans;
-    record.add_ends(trace, &mut spans);
-    spans.extend(recorded.spans);
+    add_ends_of_notes(trace, injected, &mut spans);
+    spans.extend(partitions.spans);
     spans.extend(cuts.spans(trace));
     spans.order_by_key(|span| span.first);
     spans
 }
 
-/// The subject of a span. A node has at most one open span per subject.
+/// What a span is about. A node has at most one open span per subject.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum SpanSubject {
-    /// The time for which a node is down.
-    Life,
+    Downtime,
     Pause,
     Drift,
     Offset,
@@ -132,77 +147,84 @@ enum SpanSubject {
     Operation(u64, u64),
 }
 
+/// The state of [`spans`] while it passes over the events. Its methods take the index of an event.
 struct SpanReader<'a, 'b> {
     trace: &'b Trace<'a>,
     spans: Vec<Span>,
+    /// The index in `spans` of each span that has not ended, by node and subject.
     open: BTreeMap<(usize, SpanSubject), usize>,
     /// The names of states, in the order of their lanes.
-    names: Vec<String>,
+    state_names: Vec<String>,
 }
 
 impl SpanReader<'_, '_> {
-    fn begin(&mut self, what: SpanKind, index: usize, topic: SpanSubject, text: String, short: &str) {
+    /// Opens a span, which ends the node's previous one with this subject.
+    fn begin(&mut self, index: usize, subject: SpanSubject, text: String, label: &str) -> &mut Span {
         let node = self.trace.events[index].node;
-        self.end(index, &topic);
-        let outage = (topic == SpanSubject::Life).then_some(OutageKind::Down);
-        self.open.insert((node, topic), self.spans.len());
-        self.spans.push(Span { outage, ..Span::new(what, node, index, text, short) });
+        let kind = match subject {
+            SpanSubject::State(_) => SpanKind::State,
+            SpanSubject::Operation(..) => SpanKind::Operation,
+            _ => SpanKind::Fault,
+        };
+        self.end(index, subject.clone());
+        self.open.insert((node, subject), self.spans.len());
+        self.spans.push(Span::new(kind, node, index, text, label));
+        self.spans.last_mut().expect("it was added")
     }
 
-    fn end(&mut self, index: usize, topic: &SpanSubject) {
-        if let Some(span) = self.open.remove(&(self.trace.events[index].node, topic.clone())) {
-            self.spans[span].last = Some(index);
-        }
+    /// Ends the node's open span with this subject, if it has one.
+    fn end(&mut self, index: usize, subject: SpanSubject) -> Option<&mut Span> {
+        let span = &mut self.spans[self.open.remove(&(self.trace.events[index].node, subject))?];
+        span.last = Some(index);
+        Some(span)
     }
 
     /// Adds a fault without a duration.
-    fn moment(&mut self, index: usize, text: String, short: &str) {
-        let node = self.trace.events[index].node;
-        let moment = Span::new(SpanKind::Fault, node, index, text, short);
+    fn moment(&mut self, index: usize, text: String, label: &str) {
+        let moment = Span::new(SpanKind::Fault, self.trace.events[index].node, index, text, label);
         self.spans.push(Span { last: Some(index), ..moment });
     }
 
     fn node(&mut self, index: usize) {
-        let detail = self.trace.detail(index);
-        let down = match &*detail.what {
-            "start" | "restart" => return self.end(index, &SpanSubject::Life),
-            "resume" => return self.end(index, &SpanSubject::Pause),
-            "pause" => {
-                return self.begin(SpanKind::Fault, index, SpanSubject::Pause, "is paused".into(), "paused");
-            }
-            "terminate" => return self.moment(index, "is asked to end".into(), "asked to end"),
-            "wipe" => return self.moment(index, "loses its disk".into(), "lost its disk"),
+        match &*self.trace.detail(index).what {
+            "start" | "restart" => _ = self.end(index, SpanSubject::Downtime),
+            "resume" => _ = self.end(index, SpanSubject::Pause),
+            "pause" => _ = self.begin(index, SpanSubject::Pause, "is paused".into(), "paused"),
+            "terminate" => self.moment(index, "is asked to end".into(), "asked to end"),
+            "wipe" => self.moment(index, "loses its disk".into(), "lost its disk"),
             "exit" => {
-                self.end(index, &SpanSubject::State(LEADER.to_owned()));
+                self.end(index, SpanSubject::State(LEADER.to_owned()));
                 let exit =
                     Span::new(SpanKind::Exit, self.trace.events[index].node, index, "exits".into(), "");
-                return self.spans.push(Span { last: Some(index), ..exit });
+                self.spans.push(Span { last: Some(index), ..exit });
             }
-            "crash" => "crashes",
-            "power off" => "loses power",
-            other => return self.moment(index, other.to_owned(), other),
-        };
-        // A node's states and operations end with its process.
+            what @ ("crash" | "power off") => self.go_down(index, what == "power off"),
+            other => self.moment(index, other.to_owned(), other),
+        }
+    }
+
+    fn go_down(&mut self, index: usize, is_power_loss: bool) {
+        let text = if is_power_loss { "loses power" } else { "crashes" };
         let node = self.trace.events[index].node;
-        let spans = &mut self.spans;
         // A crash point stops the process first, and cuts the power in the same instant. That is one fault.
-        if let Some(crash) = self.open.get(&(node, SpanSubject::Life)).map(|span| &mut spans[*span])
-            && self.trace.events[crash.first].at == self.trace.events[index].at
+        if let Some(crash) = self.open.get(&(node, SpanSubject::Downtime)).map(|span| &mut self.spans[*span])
+            && self.trace.at(crash.first) == self.trace.at(index)
         {
-            if detail.what == "power off" {
-                crash.text = down.into();
+            if is_power_loss {
+                crash.text = text.into();
                 crash.first = index;
             }
             return;
         }
-        self.open.retain(|(of, topic), span| {
-            let ends = *of == node && matches!(topic, SpanSubject::State(_) | SpanSubject::Pause);
+        // A node's states and its pause end with its process.
+        self.open.retain(|(owner, subject), span| {
+            let ends = *owner == node && matches!(subject, SpanSubject::State(_) | SpanSubject::Pause);
             if ends {
-                spans[*span].last = Some(index);
+                self.spans[*span].last = Some(index);
             }
             !ends
         });
-        self.begin(SpanKind::Fault, index, SpanSubject::Life, down.into(), "down");
+        self.begin(index, SpanSubject::Downtime, text.into(), "down").outage = Some(OutageKind::Down);
     }
 
     fn note(&mut self, index: usize) {
@@ -216,20 +238,18 @@ impl SpanReader<'_, '_> {
 
     fn clock(&mut self, index: usize) {
         let what = self.trace.detail(index).what;
-        // `clock_fault` returns `None` for an event that ends a fault.
-        let Some((text, short)) = clock_fault(&what) else {
-            let topic = match first_word(&what) {
-                "Drift" => SpanSubject::Drift,
-                "Offset" => SpanSubject::Offset,
-                _ => SpanSubject::Freeze,
-            };
-            return self.end(index, &topic);
+        let subject = match first_word(&what) {
+            "Drift" => Some(SpanSubject::Drift),
+            "Offset" => Some(SpanSubject::Offset),
+            "Freeze" | "Thaw" => Some(SpanSubject::Freeze),
+            _ => None,
         };
-        match first_word(&what) {
-            "Drift" => self.begin(SpanKind::Fault, index, SpanSubject::Drift, text, short),
-            "Offset" => self.begin(SpanKind::Fault, index, SpanSubject::Offset, text, short),
-            "Freeze" => self.begin(SpanKind::Fault, index, SpanSubject::Freeze, text, short),
-            _ => self.moment(index, text, short),
+        // `clock_fault` returns `None` for an event that ends a fault.
+        match (subject, clock_fault(&what)) {
+            (Some(subject), Some((text, label))) => _ = self.begin(index, subject, text, label),
+            (Some(subject), None) => _ = self.end(index, subject),
+            (None, Some((text, label))) => self.moment(index, text, label),
+            (None, None) => {}
         }
     }
 
@@ -247,42 +267,32 @@ impl SpanReader<'_, '_> {
 
     fn state(&mut self, index: usize) {
         let EventDetail { name, value, .. } = self.trace.detail(index);
-        let topic = SpanSubject::State(name.clone().into_owned());
+        let subject = SpanSubject::State(name.to_string());
         if value.is_empty() {
-            return self.end(index, &topic);
+            self.end(index, subject);
+            return;
         }
-        let lane = self.names.iter().position(|known| *known == name).unwrap_or_else(|| {
-            self.names.push(name.into_owned());
-            self.names.len() - 1
-        });
-        self.begin(SpanKind::State, index, topic, value.clone().into_owned(), &value);
-        let span = self.spans.last_mut().expect("it was added");
-        (span.lane, span.is_leader) = (lane, first_word(&value) == LEADER);
+        let lane = self.state_names.iter().position(|other| *other == name).unwrap_or(self.state_names.len());
+        if lane == self.state_names.len() {
+            self.state_names.push(name.into_owned());
+        }
+        let span = self.begin(index, subject, value.to_string(), &value);
+        span.lane = lane;
+        span.is_leader = first_word(&value) == LEADER;
     }
 
     fn operation(&mut self, index: usize) {
         let EventDetail { client, number, what, message, .. } = self.trace.detail(index);
         // A client without numbers has one operation at a time.
-        let key = (client, number.unwrap_or(0));
-        let topic = SpanSubject::Operation(key.0, key.1);
-        if what == "return" || what == "fail" {
-            let node = self.trace.events[index].node;
-            if let Some(span) = self.open.get(&(node, topic.clone())) {
-                self.spans[*span].text = with_aliases(&message);
-                self.spans[*span].answer = if what == "fail" { SpanEnd::Failed } else { SpanEnd::Returned };
-            }
-            self.end(index, &topic);
-        } else if what == "call" {
-            self.begin(SpanKind::Operation, index, topic, with_aliases(&message), "");
-            self.spans.last_mut().expect("it was added").client = Some(key);
+        let subject = SpanSubject::Operation(client, number.unwrap_or(0));
+        if what == "call" {
+            self.begin(index, subject, with_aliases(&message), "").client = Some(client);
+        } else if (what == "return" || what == "fail")
+            && let Some(span) = self.end(index, subject)
+        {
+            span.text = with_aliases(&message);
+            span.outcome = if what == "fail" { SpanEnd::Failed } else { SpanEnd::Returned };
         }
-    }
-}
-
-impl Span {
-    /// Returns the event that has ended an operation, unless its outcome is unknown.
-    pub(super) fn known_end(&self) -> Option<usize> {
-        if self.answer == SpanEnd::Unknown { None } else { self.last }
     }
 }
 

@@ -15,77 +15,75 @@ const PAUSE: u64 = 50_000_000;
 /// The number of a power loss's effects that get a high score. Up to ten times as many get a step.
 const LOSSES: usize = 4;
 
-/// Returns the report's rows about disks: one for each piece of data lost in a power loss, and one
-/// for each uninterrupted series of a node's disk operations.
+/// Returns a step for each piece of data lost in a power loss, and for each uninterrupted series of a node's disk
+/// operations.
 pub(super) fn disk_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let trace = run.trace;
     let mut steps: Vec<ReportStep> = Vec::new();
-    // The step that each node may continue, with the number of its operations.
-    let mut open: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
-    let mut prepared = BTreeMap::new();
+    // The index of the step that each node may continue.
+    let mut series: BTreeMap<usize, usize> = BTreeMap::new();
+    let mut tmp_created_at = BTreeMap::new();
     for (index, event) in trace.events.iter().enumerate() {
         // A log line, a start or stop, or a message with data ends the node's series.
         if matches!(event.kind, EventKind::Log | EventKind::Node)
             || event.kind == EventKind::Send && !trace.detail(index).payload.is_empty()
         {
-            open.remove(&event.node);
+            series.remove(&event.node);
         }
         if event.kind != EventKind::Disk {
             continue;
         }
-        let (detail, name) = (trace.detail(index), trace.called(event.node));
-        if detail.op == "power_loss" {
-            for (number, loss) in detail.message.lines().enumerate().take(10 * LOSSES) {
-                let text = format!("{name}: power loss: {}", cut(&without_runs(loss), 240));
-                let score = if number >= LOSSES {
-                    2.0
-                } else if run.is_reduced {
-                    20.0
-                } else {
-                    6.0
-                };
-                // Each line of a `power_loss` event's message begins with the path of the affected
-                // file.
-                let path = loss.split(' ').next().unwrap_or_default().to_owned();
-                let files = vec![FileUse { path, is_created: false }];
-                steps.push(ReportStep {
-                    files,
-                    ..ReportStep::new(StepKind::Loss, index, event.node, text, score)
-                });
-            }
-        }
+        let detail = trace.detail(index);
         // The simulator creates and syncs `/tmp` for each process. Hide both operations, which are not the program's.
-        if detail.op == "create_dir" && detail.path == "/tmp" {
-            prepared.insert(event.node, event.at);
+        match (&*detail.op, &*detail.path) {
+            ("create_dir", "/tmp") => {
+                tmp_created_at.insert(event.node, event.at);
+                continue;
+            }
+            ("sync_dir", "/") if tmp_created_at.get(&event.node) == Some(&event.at) => continue,
+            ("power_loss", _) => steps.extend(loss_steps(run, index, &detail.message)),
+            _ => {}
         }
-        if prepared.get(&event.node) == Some(&event.at)
-            && matches!((&*detail.op, &*detail.path), ("create_dir", "/tmp") | ("sync_dir", "/"))
-        {
-            continue;
-        }
-        let Some(text) = operation(&detail) else { continue };
+        let Some(text) = describe_disk_operation(&detail) else { continue };
+        let is_created = detail.op == "create_dir" || detail.op == "open" && detail.message == "created";
+        let file = FileUse { path: detail.path.to_string(), is_created };
         // An operation with two paths is two events, which must stay in one step.
         let is_second_half = matches!(&*detail.op, "rename_to" | "hard_link_from" | "exchange_with");
-        let continues = |(step, count): &&mut (usize, usize)| {
-            is_second_half
-                || *count < OPERATIONS && event.at.saturating_sub(trace.events[steps[*step].last].at) < PAUSE
-        };
-        if let Some((step, count)) = open.get_mut(&event.node).filter(continues) {
-            *count += 1;
-            steps[*step].last = index;
-            steps[*step].text.extend([if is_second_half { " " } else { "; " }, &text]);
+        if let Some(step) = series.get(&event.node).map(|step| &mut steps[*step])
+            && (is_second_half
+                || step.files.len() < OPERATIONS && event.at.saturating_sub(trace.at(step.last)) < PAUSE)
+        {
+            step.last = index;
+            step.text.extend([if is_second_half { " " } else { "; " }, &text]);
+            step.files.push(file);
         } else {
-            open.insert(event.node, (steps.len(), 1));
-            steps.push(ReportStep::new(StepKind::Disk, index, event.node, format!("{name}: {text}"), 0.5));
+            series.insert(event.node, steps.len());
+            let text = format!("{}: {text}", trace.name_of(event.node));
+            steps.push(ReportStep {
+                files: vec![file],
+                ..ReportStep::new(StepKind::Disk, index, event.node, text, 0.5)
+            });
         }
-        let is_created = detail.op == "create_dir" || detail.op == "open" && detail.message == "created";
-        steps[open[&event.node].0].files.push(FileUse { path: detail.path.to_string(), is_created });
     }
     steps
 }
 
+/// Returns a step for each line of `losses`, the message of a power loss. A line begins with the path of a file.
+fn loss_steps(run: &ParsedRun<'_>, event: usize, losses: &str) -> Vec<ReportStep> {
+    let node = run.trace.events[event].node;
+    let high_score = if run.is_shrunk { 20.0 } else { 6.0 };
+    let step = |(number, loss): (usize, &str)| {
+        let text = format!("{}: power loss: {}", run.trace.name_of(node), cut(&without_runs(loss), 240));
+        let score = if number < LOSSES { high_score } else { 2.0 };
+        let path = loss.split(' ').next().unwrap_or_default().to_owned();
+        let files = vec![FileUse { path, is_created: false }];
+        ReportStep { files, ..ReportStep::new(StepKind::Loss, event, node, text, score) }
+    };
+    losses.lines().enumerate().take(10 * LOSSES).map(step).collect()
+}
+
 /// Describes a disk operation, or returns `None` if it is of no interest to a reader.
-pub(in crate::report) fn operation(detail: &EventDetail<'_>) -> Option<String> {
+pub(in crate::report) fn describe_disk_operation(detail: &EventDetail<'_>) -> Option<String> {
     let EventDetail { op, path, payload, message, error, len, .. } = detail;
     let path = cut(path, 80);
     let data =

@@ -7,113 +7,107 @@ use stormglass_checker::Sort as _;
 
 use super::{ParsedRun, ReportStep, StepKind, rarity};
 use crate::outcome::ViolationKind;
-use crate::report::html::messages::Exchange;
+use crate::report::html::messages::{Exchange, LATE_LATENCIES};
 use crate::report::html::words::{cut, list, time};
-use crate::report::html::{SegmentRole, SpanKind, TracedMessage};
+use crate::report::html::{MessageRole, TracedMessage};
 use crate::support::value_text::{self, without_runs};
 
 /// Returns a step for each *exchange*: the requests of one kind that a node sent at once, with their answers.
 pub(in crate::report) fn exchange_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let traffic = TrafficStats::of(run);
-    let exchanges = run.messages.exchanges.iter().enumerate();
-    exchanges.map(|(index, exchange)| traffic.step(index, exchange)).collect()
+    (0..run.messages.exchanges.len()).map(|index| traffic.step(index)).collect()
 }
 
-/// The statistics of a run's messages from which each exchange gets its score.
+/// The statistics of a run's messages from which each exchange gets its score. Exchanges are given by index.
 struct TrafficStats<'a> {
     run: &'a ParsedRun<'a>,
     /// The exchanges on the chain of causes, numbered from the violation back.
-    on_chain: BTreeMap<usize, usize>,
+    chain_ranks: BTreeMap<usize, usize>,
     /// The nodes that call operations.
     callers: BTreeSet<usize>,
-    /// The class of each exchange and its novelty: 3 if its node had sent none of this kind since the last
-    /// fault, 1.5 if none of this size.
-    sorts: Vec<(ExchangeClass, f64)>,
-    /// The number of exchanges in each class.
-    often: BTreeMap<ExchangeClass, usize>,
-    /// The number of messages lost at random.
-    accidents: usize,
+    /// For each exchange: 3 if its node had sent none of this kind since the last fault, 1.5 if none of this size.
+    novelties: Vec<f64>,
+    class_sizes: BTreeMap<ExchangeClass, usize>,
+    random_losses: usize,
     /// Whether the violation is one of liveness.
-    stalls: bool,
+    is_stalled: bool,
 }
 
 impl<'a> TrafficStats<'a> {
     fn of(run: &'a ParsedRun<'a>) -> Self {
-        let of_sort = |what| run.spans.iter().filter(move |span| span.what == what);
-        let faults: Vec<usize> = of_sort(SpanKind::Fault).map(|span| span.first).collect();
-        let mut known = BTreeSet::new();
-        let mut often: BTreeMap<ExchangeClass, usize> = BTreeMap::new();
-        let mut sorts = Vec::new();
+        use ViolationKind::{Converges, Deadlock, Limit};
+        let faults: Vec<_> = run.spans.iter().filter(|span| span.is_fault()).collect();
+        let (mut seen_kinds, mut seen_sizes) = (BTreeSet::new(), BTreeSet::new());
+        let mut class_sizes = BTreeMap::new();
+        let mut novelties = Vec::new();
         for exchange in &run.messages.exchanges {
-            let sort = ExchangeClass::of(run, exchange);
-            let era = faults.partition_point(|fault| *fault < run.messages.all[exchange.requests[0]].sent);
-            let is_new = known.insert((sort.from, sort.kind, era, None));
-            let is_other = known.insert((sort.from, sort.kind, era, Some(sort.bytes)));
-            *often.entry(sort).or_default() += 1;
-            sorts.push((sort, f64::from(u8::from(is_new) + u8::from(is_other)) * 1.5));
+            let class = ExchangeClass::of(run, exchange);
+            *class_sizes.entry(class).or_default() += 1;
+            let sent = run.messages.all[exchange.requests[0]].sent;
+            let earlier_faults = faults.partition_point(|fault| fault.first < sent);
+            let is_new_kind = seen_kinds.insert((class.from, class.kind, earlier_faults));
+            let is_new_size = seen_sizes.insert((class.from, class.kind, earlier_faults, class.bytes));
+            novelties.push(1.5 * (f64::from(is_new_kind) + f64::from(is_new_size)));
         }
         TrafficStats {
             run,
-            on_chain: ranks(run),
-            callers: of_sort(SpanKind::Operation).map(|span| span.node).collect(),
-            sorts,
-            often,
-            accidents: run.messages.all.iter().filter(|msg| msg.is_accident()).count(),
-            stalls: run.violation.is_some_and(|violation| {
-                matches!(
-                    violation.kind(),
-                    ViolationKind::Converges | ViolationKind::Limit | ViolationKind::Deadlock
-                )
-            }),
+            chain_ranks: chain_ranks(run),
+            callers: run.spans.iter().filter(|span| span.is_operation()).map(|span| span.node).collect(),
+            novelties,
+            class_sizes,
+            random_losses: run.messages.all.iter().filter(|msg| msg.is_lost_at_random()).count(),
+            is_stalled: run
+                .violation
+                .is_some_and(|violation| matches!(violation.kind(), Converges | Limit | Deadlock)),
         }
     }
 
-    fn step(&self, index: usize, exchange: &Exchange) -> ReportStep {
+    /// Describes an exchange. It scores higher if it is novel, rare, recent or a cause of the violation.
+    fn step(&self, index: usize) -> ReportStep {
         let run = self.run;
-        let messages = run.messages.of_exchange(exchange);
-        let all: Vec<&TracedMessage> = messages.iter().map(|msg| &run.messages.all[*msg]).collect();
-        let is_odd =
-            |msg: &&TracedMessage| msg.is_accident() || msg.is_copy || run.messages.is_late(run.trace, msg);
-        let is_remarkable = all.iter().any(is_odd);
-        let (first, from) = (all[0].sent, all[0].from);
-        let score = if first > run.past.end { 0.0 } else { self.score(index, exchange, &all, is_remarkable) };
-        let said = said(run, exchange);
-        let text = sentence(run, exchange, said.len() > 1);
-        let mut step = ReportStep::new(StepKind::Message, first, from, text, score);
-        let ends = all.iter().flat_map(|msg| [msg.arrived, msg.lost.as_ref().map(|loss| loss.at)]);
-        step.last = ends.flatten().max().unwrap_or(first);
-        let (sort, novelty) = self.sorts[index];
-        let alike = self.often[&sort] - 1;
-        // Only the first of many similar, uneventful exchanges mentions the others.
-        step.alike = if novelty > 0.0 && alike > 2 && !is_remarkable { alike } else { 0 };
-        step.messages = messages;
-        // The answers of several nodes get lines of their own.
-        step.said = said.join(if exchange.requests.len() > 1 { "\n" } else { " " }).trim_start().to_owned();
-        step
-    }
+        let exchange = &run.messages.exchanges[index];
+        let indices = run.messages.of_exchange(exchange);
+        let messages: Vec<&TracedMessage> = indices.iter().map(|msg| &run.messages.all[*msg]).collect();
+        let TracedMessage { sent, from, role, .. } = *messages[0];
+        let has_loss = messages.iter().any(|msg| msg.is_lost_at_random());
+        let is_disturbed = has_loss || messages.iter().any(|msg| msg.is_copy || run.messages.is_late(msg));
+        let alike = self.class_sizes[&ExchangeClass::of(run, exchange)] - 1;
+        let (novelty, count) = (self.novelties[index], self.novelties.len());
+        let chain_rank = self.chain_ranks.get(&index);
 
-    /// Scores an exchange higher if it is novel, rare, recent or a cause of the violation; the weights are heuristic.
-    /// `is_remarkable` means that one of its messages was lost at random, duplicated or late.
-    fn score(&self, index: usize, exchange: &Exchange, all: &[&TracedMessage], is_remarkable: bool) -> f64 {
-        let ((sort, novelty), count) = (self.sorts[index], self.sorts.len());
-        let (alike, is_reduced) = (self.often[&sort] - 1, self.run.is_reduced);
         let mut score = novelty * (0.3 + 0.7 * index as f64 / count as f64);
         score += 3.0 * rarity(alike, 8.0) / (1.0 + (count - index) as f64 / 5.0);
-        let rank = self.on_chain.get(&index);
-        score += rank.map_or(0.0, |rank| 8.0 / (1.0 + *rank as f64 / 8.0));
+        score += chain_rank.map_or(0.0, |rank| 8.0 / (1.0 + *rank as f64 / 8.0));
         // In a shrunk run every fault matters, unless the story drops all messages of a kind.
-        let is_needed = is_reduced && self.accidents < 6 && all.iter().any(|msg| msg.is_accident());
-        if is_remarkable && (novelty > 0.0 || alike < 3 || is_needed) {
-            score += if is_reduced { 5.0 } else { 1.0 };
+        let is_needed = run.is_shrunk && self.random_losses < 6 && has_loss;
+        if is_disturbed && (novelty > 0.0 || alike < 3 || is_needed) {
+            score += if run.is_shrunk { 5.0 } else { 1.0 };
         }
         // In a stalled run, an unanswered request may be the cause.
-        if exchange.wants_answer && novelty > 0.0 && all.iter().all(|msg| msg.answer.is_none()) {
-            score += if self.stalls { 5.0 } else { 0.5 };
+        if exchange.wants_answer && novelty > 0.0 && messages.iter().all(|msg| msg.answer.is_none()) {
+            score += if self.is_stalled { 5.0 } else { 0.5 };
         }
-        // The operation is more informative than its ordinary request.
-        let is_ordinary = self.callers.contains(&all[0].from) && !is_remarkable && rank.is_none();
-        // A reset only follows from a timeout or a crash.
-        if is_ordinary || all[0].role == SegmentRole::Reset && rank.is_none() { score * 0.25 } else { score }
+        // An operation says more than its ordinary request, and a reset only follows from a timeout or a crash.
+        let is_redundant = self.callers.contains(&from) && !is_disturbed || role == MessageRole::Reset;
+        if sent > run.past.end {
+            score = 0.0;
+        } else if is_redundant && chain_rank.is_none() {
+            score *= 0.25;
+        }
+
+        let ends = messages.iter().flat_map(|msg| msg.events().filter(|event| *event != msg.sent));
+        let payloads = payloads(run, exchange);
+        let text = sentence(run, exchange, payloads.len() > 1);
+        // The answers of several nodes get lines of their own.
+        let separator = if exchange.requests.len() > 1 { "\n" } else { " " };
+        ReportStep {
+            last: ends.max().unwrap_or(sent),
+            // Only the first of many similar, uneventful exchanges mentions the others.
+            alike: if novelty > 0.0 && alike > 2 && !is_disturbed { alike } else { 0 },
+            messages: indices,
+            payloads: payloads.join(separator).trim_start().to_owned(),
+            ..ReportStep::new(StepKind::Message, sent, from, text, score)
+        }
     }
 }
 
@@ -139,8 +133,7 @@ impl ExchangeClass {
     }
 }
 
-/// Returns the exchanges on the chain of causes, numbered from the violation back.
-fn ranks(run: &ParsedRun<'_>) -> BTreeMap<usize, usize> {
+fn chain_ranks(run: &ParsedRun<'_>) -> BTreeMap<usize, usize> {
     let mut of_sending = BTreeMap::new();
     for (index, exchange) in run.messages.exchanges.iter().enumerate() {
         for message in run.messages.of_exchange(exchange) {
@@ -165,7 +158,7 @@ const ANSWERS: usize = 5;
 /// Returns what a message says, in about `most` characters.
 fn payload(run: &ParsedRun<'_>, message: &TracedMessage, most: usize) -> String {
     match run.trace.detail(message.sent).payload {
-        text if message.role != SegmentRole::Call => cut(&without_runs(&text), most),
+        text if message.role != MessageRole::Call => cut(&without_runs(&text), most),
         text if text == "null" => String::new(),
         text => essence(&value_text::payload(without_sender(&text), most)).to_owned(),
     }
@@ -195,18 +188,18 @@ fn only_name(payload: &str) -> Option<&str> {
 }
 
 /// Returns what the calls of an exchange said: a request, and the different answers.
-fn said(run: &ParsedRun<'_>, exchange: &Exchange) -> Vec<String> {
+fn payloads(run: &ParsedRun<'_>, exchange: &Exchange) -> Vec<String> {
     let mut requests: Vec<&TracedMessage> =
         exchange.requests.iter().map(|request| &run.messages.all[*request]).collect();
     // The one that led to the failure comes first.
     requests.order_by_key(|request| !run.past.chain.contains(&request.sent));
-    if requests[0].role != SegmentRole::Call {
+    if requests[0].role != MessageRole::Call {
         return Vec::new();
     }
+    // Each different answer, with the nodes that gave it.
     let mut answers: Vec<(String, Vec<&str>)> = Vec::new();
-    for answer in requests.iter().filter_map(|request| request.answer).map(|answer| &run.messages.all[answer])
-    {
-        let (text, name) = (payload(run, answer, ANSWER), run.trace.called(answer.from));
+    for answer in requests.iter().filter_map(|request| run.messages.answer_to(request)) {
+        let (text, name) = (payload(run, answer, ANSWER), run.trace.name_of(answer.from));
         match answers.iter_mut().find(|(known, _)| *known == text) {
             Some((_, names)) => names.push(name),
             None => answers.push((text, vec![name])),
@@ -216,7 +209,9 @@ fn said(run: &ParsedRun<'_>, exchange: &Exchange) -> Vec<String> {
         answers.clear();
     }
     answers.truncate(ANSWERS);
-    answers.iter_mut().for_each(|(_, names)| names.order());
+    for (_, names) in &mut answers {
+        names.order();
+    }
     answers.order_by_key(|(_, names)| names[0]);
     let answer = |(text, names): &(String, Vec<&str>)| match requests.len() {
         1 => format!("→ {text}"),
@@ -229,23 +224,21 @@ fn said(run: &ParsedRun<'_>, exchange: &Exchange) -> Vec<String> {
 fn action(run: &ParsedRun<'_>, message: &TracedMessage, to: &str) -> String {
     let (kind, data) = (&run.messages.kinds[message.kind], || payload(run, message, REQUEST));
     match message.role {
-        SegmentRole::Data if !data().is_empty() => {
-            match message.answer.map(|answer| &run.messages.all[answer]) {
-                Some(answer) if run.trace.called(answer.from) == to => {
-                    format!("sends {} to {to} → {}", data(), payload(run, answer, ANSWER))
-                }
-                _ => format!("sends {} to {to}", data()),
+        MessageRole::Data if !data().is_empty() => match run.messages.answer_to(message) {
+            Some(answer) if run.trace.name_of(answer.from) == to => {
+                format!("sends {} to {to} → {}", data(), payload(run, answer, ANSWER))
             }
-        }
-        SegmentRole::Call | SegmentRole::Data => format!("sends {kind} to {to}"),
-        SegmentRole::Resent => format!("sends {} to {to} again", data()),
-        SegmentRole::Connect => format!("tries to connect to {to}"),
-        SegmentRole::Refusal => format!(
+            _ => format!("sends {} to {to}", data()),
+        },
+        MessageRole::Call | MessageRole::Data => format!("sends {kind} to {to}"),
+        MessageRole::Resent => format!("sends {} to {to} again", data()),
+        MessageRole::Connect => format!("tries to connect to {to}"),
+        MessageRole::Refusal => format!(
             "refuses a connection from {to}: nothing listens on port {}",
             run.trace.detail(message.sent).from_port
         ),
-        SegmentRole::Reset => format!("resets its connection with {to}"),
-        SegmentRole::Control => format!("sends a control packet to {to}"),
+        MessageRole::Reset => format!("resets its connection with {to}"),
+        MessageRole::Control => format!("sends a control packet to {to}"),
     }
 }
 
@@ -254,67 +247,77 @@ fn sentence(run: &ParsedRun<'_>, exchange: &Exchange, shows_answers: bool) -> St
     let (trace, messages) = (run.trace, run.messages);
     let requests: Vec<&TracedMessage> =
         exchange.requests.iter().map(|request| &messages.all[*request]).collect();
-    let answer = |request: &TracedMessage| request.answer.map(|answer| &messages.all[answer]);
-    let names = |some: &[&TracedMessage]| {
-        let mut names: Vec<&str> = some.iter().map(|msg| trace.called(msg.to)).collect();
+    let receivers = |requests: &[&TracedMessage]| {
+        let mut names: Vec<&str> = requests.iter().map(|msg| trace.name_of(msg.to)).collect();
         names.order();
         list(&names)
     };
-    let all_that = |test: &dyn Fn(&TracedMessage) -> bool| -> Vec<&TracedMessage> {
+    let requests_where = |test: &dyn Fn(&TracedMessage) -> bool| -> Vec<&TracedMessage> {
         requests.iter().copied().filter(|request| test(request)).collect()
     };
-    let is_one = requests.iter().all(|request| request.to == requests[0].to);
-    let mut parts = Vec::new();
-    let mut say = |some: &[&TracedMessage], one: &str, many: &str| {
-        if !some.is_empty() {
-            parts.push(if is_one { one.to_owned() } else { format!("{many} {}", names(some)) });
-        }
-    };
-    say(&all_that(&|request| request.is_copy), "it arrives twice", "a copy arrives at");
-    let lost = all_that(&|request| request.lost.is_some());
-    let is_down = lost.iter().all(|request| request.lost.as_ref().is_some_and(|loss| loss.why == "NodeDown"));
-    let one = match () {
-        // TCP has sent it again.
-        () if lost.iter().all(|request| request.role == SegmentRole::Data && request.answer.is_some()) => {
-            "it is lost at first"
-        }
-        () if is_down => "it is lost, because the receiver is down",
-        () => "it is lost",
-    };
-    say(&lost, one, "lost on the way to");
-    let late = all_that(&|request| messages.is_late(trace, request));
-    let longest = |some: &[&TracedMessage]| {
-        time(some.iter().filter_map(|one| messages.delay(trace, one)).max().unwrap_or(0))
-    };
-    let took = longest(&late);
-    say(&late, &format!("it arrives after {took}"), &format!("it takes {took} to reach"));
-    say(
-        &all_that(&|request| answer(request).is_some_and(|answer| answer.lost.is_some())),
-        "the answer is lost",
-        "the answer is lost from",
-    );
-    let slow = all_that(&|request| answer(request).is_some_and(|answer| messages.is_late(trace, answer)));
-    let took = longest(&slow.iter().filter_map(|request| answer(request)).collect::<Vec<_>>());
-    say(&slow, &format!("the answer takes {took}"), &format!("the answer takes {took} from"));
-    let end = trace.events.last().map_or(0, |event| event.at);
-    let silent = all_that(&|request| {
-        let had_time = end.saturating_sub(trace.events[request.sent].at) > 8 * messages.usual_delay;
-        exchange.wants_answer
-            && request.lost.is_none()
-            && !request.is_copy
-            && !request.is_continued
-            && request.answer.is_none()
-            && had_time
-    });
-    say(&silent, "no answer", "no answer from");
-    let is_answered =
-        |request: &&TracedMessage| answer(request).is_some_and(|answer| answer.arrived.is_some());
-    if parts.is_empty() && !is_one && !shows_answers && requests.iter().all(is_answered) {
-        parts.push("all answer".into());
-    }
+    let copies = requests_where(&|request| request.is_copy);
+    let lost = requests_where(&|request| request.lost.is_some());
+    let late = requests_where(&|request| messages.is_late(request));
+    let answer_lost =
+        requests_where(&|request| messages.answer_to(request).is_some_and(|msg| msg.lost.is_some()));
+    let answer_late =
+        requests_where(&|request| messages.answer_to(request).is_some_and(|msg| messages.is_late(msg)));
+    let unanswered = requests_where(&|request| exchange.wants_answer && lacks_answer(run, request));
+    let delay = time(late.iter().filter_map(|msg| msg.delay).max().unwrap_or(0));
+    let answer_delay =
+        time(answer_late.iter().filter_map(|msg| messages.answer_to(msg)?.delay).max().unwrap_or(0));
+    // The affected requests, the remark for a single receiver, and the remark before a list of receivers.
+    let mishaps: [(_, &str, &str); 6] = [
+        (&copies, "it arrives twice", "a copy arrives at"),
+        (&lost, describe_loss(&lost), "lost on the way to"),
+        (&late, &format!("it arrives after {delay}"), &format!("it takes {delay} to reach")),
+        (&answer_lost, "the answer is lost", "the answer is lost from"),
+        (
+            &answer_late,
+            &format!("the answer takes {answer_delay}"),
+            &format!("the answer takes {answer_delay} from"),
+        ),
+        (&unanswered, "no answer", "no answer from"),
+    ];
     let first = requests[0];
-    let rest = if parts.is_empty() { String::new() } else { format!(": {}", parts.join(", ")) };
-    format!("{} {}{rest}", trace.called(first.from), action(run, first, &names(&requests)))
+    let has_one_receiver = requests.iter().all(|request| request.to == first.to);
+    let mut remarks = Vec::new();
+    for (affected, of_one, of_many) in mishaps.into_iter().filter(|(affected, ..)| !affected.is_empty()) {
+        remarks.push(if has_one_receiver {
+            of_one.to_owned()
+        } else {
+            format!("{of_many} {}", receivers(affected))
+        });
+    }
+    let all_answer =
+        requests.iter().all(|request| messages.answer_to(request).is_some_and(|msg| msg.arrived.is_some()));
+    if remarks.is_empty() && !has_one_receiver && !shows_answers && all_answer {
+        remarks.push("all answer".into());
+    }
+    let text = format!("{} {}", trace.name_of(first.from), action(run, first, &receivers(&requests)));
+    if remarks.is_empty() { text } else { format!("{text}: {}", remarks.join(", ")) }
+}
+
+fn describe_loss(lost: &[&TracedMessage]) -> &'static str {
+    if lost.iter().all(|request| request.role == MessageRole::Data && request.answer.is_some()) {
+        // TCP has sent it again.
+        "it is lost at first"
+    } else if lost.iter().flat_map(|request| &request.lost).all(|loss| loss.why == "NodeDown") {
+        "it is lost, because the receiver is down"
+    } else {
+        "it is lost"
+    }
+}
+
+/// Returns whether a request should have been answered before the end of the run, and was not.
+fn lacks_answer(ParsedRun { trace, messages, .. }: &ParsedRun<'_>, request: &TracedMessage) -> bool {
+    let had_time =
+        trace.end_time().saturating_sub(trace.at(request.sent)) > LATE_LATENCIES * messages.usual_delay;
+    had_time
+        && request.answer.is_none()
+        && request.lost.is_none()
+        && !request.is_copy
+        && !request.is_continued
 }
 
 #[cfg(test)]

@@ -1,5 +1,8 @@
 //! Describes a run as a list of steps, each with a sentence and an importance score. The HTML report initially shows
 //! only the most important steps.
+//!
+//! Scores are heuristic, and only their order matters. This module and its children give each step a base score, from
+//! [`ROUTINE`] to about 20, and [`relevance`] then raises those that are related to the failure.
 
 pub(crate) mod disks;
 pub(crate) mod exchanges;
@@ -9,22 +12,32 @@ pub(crate) mod retries;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stormglass_checker::{CollectByInsert, Sort};
+use serde::Serialize;
+use stormglass_checker::Sort;
 
 use self::disks::disk_steps;
 use self::exchanges::exchange_steps;
-use self::preemptions::switch_steps;
-use self::relevance::weigh;
+use self::preemptions::preemption_steps;
 use super::spans::FAULT_NOTE;
-use super::words::{cut, list, time};
-use super::{CausalPast, EventKind, Messages, OutageKind, Span, SpanEnd, SpanKind, Trace};
+use super::words::{cut, first_word, list, time};
+use super::{CausalPast, EventKind, Messages, OutageKind, Span, SpanEnd, SpanKind, TEST_NODE, Trace};
 use crate::outcome::Violation;
 use crate::report::with_aliases;
 use crate::support::value_text::{sentence, without_runs};
 
-/// The kind of a step, which decides how it is drawn.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The highest score of a step that explains nothing, and that of any step after the failure.
+const ROUTINE: f64 = 0.3;
+const AFTER_FAILURE: f64 = 0.1;
+
+/// The score of a fault. In a shrunk run it is higher, because the failure needs every fault that remains.
+const FAULT: f64 = 4.0;
+const NEEDED_FAULT: f64 = 9.0;
+
+/// The kind of a step, which decides how it is drawn. Steps of one event are listed in this order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub(super) enum StepKind {
+    #[default]
     Message,
     Fault,
     /// What a power loss took from a disk.
@@ -41,7 +54,7 @@ pub(super) enum StepKind {
 }
 
 /// Something that happened, in one sentence. Events are given by index.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ReportStep {
     pub(super) first: usize,
     pub(super) last: usize,
@@ -52,11 +65,11 @@ pub(super) struct ReportStep {
     pub(super) other_nodes: Vec<usize>,
     pub(super) text: String,
     /// The shortened payloads of its request and the answers. If the answers differ, each has a line.
-    pub(super) said: String,
+    pub(super) payloads: String,
     pub(super) score: f64,
-    pub(super) look: StepKind,
+    pub(super) kind: StepKind,
     /// A short label for an interval.
-    pub(super) short: String,
+    pub(super) label: String,
     /// The lane in which it is drawn. States with different names have different lanes.
     pub(super) lane: usize,
     /// The messages of an exchange.
@@ -64,7 +77,7 @@ pub(super) struct ReportStep {
     /// The number of other steps with similar messages, or 0 if the report does not mention them.
     pub(super) alike: usize,
     /// The position of an operation in the linearization, from 1, and the event after which it took effect.
-    pub(super) place: Option<(usize, usize)>,
+    pub(super) linearized: Option<(usize, usize)>,
     /// Whether it is an operation that contradicts others.
     pub(super) is_wrong: bool,
     pub(super) outage: Option<OutageKind>,
@@ -79,30 +92,12 @@ pub(super) struct FileUse {
 }
 
 impl ReportStep {
-    pub(super) fn new(look: StepKind, first: usize, node: usize, text: String, score: f64) -> Self {
-        Self {
-            first,
-            last: first,
-            listed_at: first,
-            node,
-            text,
-            other_nodes: Vec::new(),
-            said: String::new(),
-            score,
-            look,
-            short: String::new(),
-            lane: 0,
-            messages: Vec::new(),
-            alike: 0,
-            place: None,
-            is_wrong: false,
-            outage: None,
-            files: Vec::new(),
-        }
+    pub(super) fn new(kind: StepKind, first: usize, node: usize, text: String, score: f64) -> Self {
+        Self { first, last: first, listed_at: first, node, text, score, kind, ..Self::default() }
     }
 }
 
-/// What the steps of a run are made from.
+/// A trace with all that was derived from it: the input of every part of a report.
 pub(super) struct ParsedRun<'a> {
     pub(super) trace: &'a Trace<'a>,
     pub(super) messages: &'a Messages,
@@ -112,30 +107,41 @@ pub(super) struct ParsedRun<'a> {
     /// The lines of the violation's witness, shortened for display.
     pub(super) witness: &'a [String],
     /// Whether `shrink` has removed all faults that the failure does not need.
-    pub(super) is_reduced: bool,
+    pub(super) is_shrunk: bool,
+}
+
+impl<'a> ParsedRun<'a> {
+    /// Returns the faults that began up to the failure, in order.
+    pub(super) fn faults(&self) -> impl DoubleEndedIterator<Item = &'a Span> + use<'a> {
+        let end = self.past.end;
+        self.spans.iter().filter(move |span| span.is_fault() && span.first <= end)
+    }
+
+    fn fault_score(&self) -> f64 {
+        if self.is_shrunk { NEEDED_FAULT } else { FAULT }
+    }
 }
 
 /// Returns the steps in the order of their first events.
 pub(super) fn steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let mut steps = exchange_steps(run);
     steps.extend(span_steps(run));
-    steps.extend(notes(run));
+    steps.extend(note_steps(run));
     steps.extend(disk_steps(run));
-    steps.extend(switch_steps(run));
+    steps.extend(preemption_steps(run));
     steps.extend(calls_of_the_test(run));
     if let Some(violation) = run.violation {
         let text = cut(run.witness.first().unwrap_or(&violation.claim), 240);
         steps.push(ReportStep::new(StepKind::Violation, run.past.end, run.past.node, text, f64::MAX));
     }
-    steps.order_by_key(|step| (step.first, step.look));
+    steps.order_by_key(|step| (step.first, step.kind));
     // For a violated history, use the same short names of values as its witness, such as `v12`.
-    if run.past.explained.is_some() {
+    if run.past.dispute.is_some() {
         for step in &mut steps {
-            (step.text, step.said) = (with_aliases(&step.text), with_aliases(&step.said));
+            (step.text, step.payloads) = (with_aliases(&step.text), with_aliases(&step.payloads));
         }
     }
-    // Raise the scores of the steps that are related to the failure.
-    weigh(run, &mut steps);
+    relevance::rescore(run, &mut steps);
     steps
 }
 
@@ -149,161 +155,142 @@ fn recency(index: usize, all: usize, scale: f64) -> f64 {
     1.0 / (1.0 + (all - index) as f64 / scale)
 }
 
+/// Returns a step for each fault, exit, state and operation. Rare states and late operations score higher.
 fn span_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let ParsedRun { trace, spans, past, .. } = run;
-    let places = places(run);
-    let mut often: BTreeMap<(SpanKind, &str), usize> = BTreeMap::new();
-    for span in *spans {
-        *often.entry((span.what, &span.text)).or_default() += 1;
+    let linearization = linearization(run);
+    let mut state_counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for span in spans.iter().filter(|span| span.kind == SpanKind::State) {
+        *state_counts.entry(&span.text).or_default() += 1;
     }
-    let operations = spans.iter().filter(|span| span.what == SpanKind::Operation).count();
-    let mut seen = 0;
-    let step = |(index, span): (usize, &Span)| {
-        let name = trace.called(span.node);
-        let is_before = span.first <= past.end;
-        let explained = past.explained.as_ref();
-        let is_wrong = explained.is_some_and(|explained| explained.contradiction.contains(&index));
-        let (look, text, score) = match span.what {
-            SpanKind::Fault => {
-                let score = if run.is_reduced { 9.0 } else { 4.0 };
-                (StepKind::Fault, describe_fault(run, span), score)
-            }
+    let operations = spans.iter().filter(|span| span.is_operation()).count();
+    let mut operations_so_far = 0;
+    let mut steps: Vec<ReportStep> = Vec::new();
+    for (index, span) in spans.iter().enumerate() {
+        let name = trace.name_of(span.node);
+        let its_dispute = past.dispute.as_ref().filter(|dispute| dispute.contradiction.contains(&index));
+        let (kind, text, score) = match span.kind {
+            SpanKind::Fault => (StepKind::Fault, describe_fault(run, span), run.fault_score()),
             SpanKind::Exit => (StepKind::Note, format!("{name} {}", span.text), 2.0),
             SpanKind::State => {
-                let rare = rarity(often[&(span.what, &*span.text)] - 1, 2.0);
-                (StepKind::State, format!("{name}: {}", span.text), 3.0 * rare + notable(&span.text))
+                let score = 3.0 * rarity(state_counts[&*span.text] - 1, 2.0) + state_bonus(&span.text);
+                (StepKind::State, format!("{name}: {}", span.text), score)
             }
             SpanKind::Operation => {
-                seen += 1;
-                let result = match span.answer {
-                    SpanEnd::Returned => "",
-                    SpanEnd::Failed => ", without effect",
-                    SpanEnd::Unknown => ", without an answer",
-                };
-                let evidence = if is_wrong { 12.0 } else { 0.0 };
-                let score = 0.8 + 3.7 * recency(seen, operations, 1.5) + evidence;
-                let label = match explained {
-                    Some(dispute) if is_wrong => dispute.label(index),
-                    _ => String::new(),
-                };
-                (
-                    StepKind::Operation,
-                    format!("{name}: {label}{}{result}", cut(&sentence(&span.text), 160)),
-                    score,
-                )
+                operations_so_far += 1;
+                let evidence_bonus = if its_dispute.is_some() { 12.0 } else { 0.0 };
+                let score = 0.8 + 3.7 * recency(operations_so_far, operations, 1.5) + evidence_bonus;
+                let label = its_dispute.map(|dispute| dispute.label(index)).unwrap_or_default();
+                (StepKind::Operation, format!("{name}: {label}{}", describe_operation(span)), score)
             }
         };
-        let mut step =
-            ReportStep::new(look, span.first, span.node, text, if is_before { score } else { 0.1 });
-        step.last = span.last.unwrap_or(trace.events.len() - 1);
-        if span.what == SpanKind::Operation {
-            step.listed_at = span.known_end().unwrap_or(span.first);
+        // The nodes on one side of a partition share a step.
+        let mut simultaneous = steps.iter_mut().rev().take_while(|other| other.first == span.first);
+        if let Some(shared) = simultaneous.find(|other| other.text == text) {
+            shared.other_nodes.push(span.node);
+            continue;
         }
-        step.short.clone_from(&span.short);
-        step.lane = span.lane;
-        step.outage = span.outage;
-        step.place = places.get(&index).copied();
-        step.is_wrong = is_wrong;
-        step
-    };
-    let mut steps: Vec<ReportStep> = Vec::new();
-    for step in spans.iter().enumerate().map(step) {
-        let mut together = steps.iter_mut().rev().take_while(|other| other.first == step.first);
-        match together.find(|other| other.text == step.text) {
-            Some(same) => same.other_nodes.push(step.node),
-            None => steps.push(step),
-        }
+        let score = if span.first <= past.end { score } else { AFTER_FAILURE };
+        steps.push(ReportStep {
+            last: span.last.unwrap_or(trace.events.len() - 1),
+            listed_at: span.listed_at(),
+            label: span.label.clone(),
+            lane: span.lane,
+            outage: span.outage,
+            linearized: linearization.get(&index).copied(),
+            is_wrong: its_dispute.is_some(),
+            ..ReportStep::new(kind, span.first, span.node, text, score)
+        });
     }
     steps
 }
 
-/// Describes a fault with its duration.
-pub(super) fn describe_fault(run: &ParsedRun<'_>, span: &Span) -> String {
-    fault(run, span) + &until(run.trace, span)
-}
-
-/// Describes a fault. The nodes on one side of a partition share a sentence.
-fn fault(run: &ParsedRun<'_>, span: &Span) -> String {
-    let from = run.spans.partition_point(|other| other.first < span.first);
-    let together = run.spans[from..].iter().take_while(|other| other.first == span.first);
-    let names: Vec<&str> =
-        together.filter(|other| other.text == span.text).map(|other| run.trace.called(other.node)).collect();
-    match names[..] {
-        [name] => format!("{name} {}", span.text),
-        _ => format!(
-            "{} {}",
-            list(&names),
-            span.text.replace("is cut", "are cut").replace("does not", "do not")
-        ),
-    }
-}
-
-/// Returns the position of each operation in the linearization. Each takes effect as early as it can.
-fn places(run: &ParsedRun<'_>) -> BTreeMap<usize, (usize, usize)> {
-    let Some(explained) = &run.past.explained else { return BTreeMap::new() };
-    let mut latest = 0;
-    let place = |(number, span): (usize, &usize)| {
-        latest = run.spans[*span].first.max(latest);
-        (*span, (number + 1, latest))
+pub(super) fn describe_operation(span: &Span) -> String {
+    let remark = match span.outcome {
+        SpanEnd::Returned => "",
+        SpanEnd::Failed => ", without effect",
+        SpanEnd::Unknown => ", without an answer",
     };
-    explained.order.iter().enumerate().map(place).collect_by_insert()
+    cut(&sentence(&span.text), 160) + remark
+}
+
+/// Describes a fault with its duration. The nodes on one side of a partition share a sentence.
+pub(super) fn describe_fault(run: &ParsedRun<'_>, span: &Span) -> String {
+    let from = run.spans.partition_point(|other| other.first < span.first);
+    let simultaneous = run.spans[from..].iter().take_while(|other| other.first == span.first);
+    let same = simultaneous.filter(|other| other.text == span.text);
+    let names: Vec<&str> = same.map(|other| run.trace.name_of(other.node)).collect();
+    let plural = span.text.replace("is cut", "are cut").replace("does not", "do not");
+    let predicate = if names.len() == 1 { &span.text } else { &plural };
+    format!("{} {predicate}{}", list(&names), describe_duration(run.trace, span))
+}
+
+/// Maps the span of each operation to its [`ReportStep::linearized`]. Each takes effect as early as it can.
+fn linearization(run: &ParsedRun<'_>) -> BTreeMap<usize, (usize, usize)> {
+    let mut positions = BTreeMap::new();
+    let mut latest_call = 0;
+    for (number, &span) in run.past.dispute.iter().flat_map(|dispute| &dispute.order).enumerate() {
+        latest_call = run.spans[span].first.max(latest_call);
+        positions.insert(span, (number + 1, latest_call));
+    }
+    positions
 }
 
 /// Returns how informative a state is: leading or holding something ranks above following.
-fn notable(state: &str) -> f64 {
+fn state_bonus(state: &str) -> f64 {
     let is_notable = ["leader", "holds", "primary", "master"].iter().any(|word| state.contains(word));
     if is_notable { 3.0 } else { 0.0 }
 }
 
-/// Describes how long a fault lasts.
-pub(super) fn until(trace: &Trace<'_>, span: &Span) -> String {
-    let start = trace.events[span.first].at;
+pub(super) fn describe_duration(trace: &Trace<'_>, span: &Span) -> String {
+    let start = trace.at(span.first);
     match span.last {
         // A note states its own duration.
         _ if trace.events[span.first].kind == EventKind::Note => String::new(),
         None => " until the end".into(),
         Some(last) if last == span.first => String::new(),
-        Some(last) if trace.events[last].at == start => " and starts again at once".into(),
-        Some(last) => format!(" for {}", time(trace.events[last].at - start)),
+        Some(last) if trace.at(last) == start => " and starts again at once".into(),
+        Some(last) => format!(" for {}", time(trace.at(last) - start)),
     }
 }
 
 /// Returns the words with a digit: ids, values, addresses.
-fn clues(text: &str) -> BTreeSet<&str> {
+fn words_with_digits(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_alphanumeric() || c == '.' || c == '-' || c == '_'));
     words.filter(|word| word.contains(|c: char| c.is_ascii_digit())).collect()
 }
 
-/// Returns the steps for logs, notes and errors: first those that are rare or share a number with the
-/// witness.
-fn notes(run: &ParsedRun<'_>) -> Vec<ReportStep> {
-    let wanted = clues(run.violation.map_or("", |violation| &violation.witness));
-    let is_note =
-        |kind| matches!(kind, EventKind::Log | EventKind::Note | EventKind::Error | EventKind::Property);
-    let events = run.trace.events.iter().enumerate().filter(|(_, event)| is_note(event.kind));
-    let read = events.map(|(index, event)| {
-        let detail = run.trace.detail(index);
-        let text = match event.kind {
-            EventKind::Property => format!("for the first time: {}", detail.name),
-            EventKind::Error => format!("ends with an error: {}", detail.exit_reason()),
-            _ => without_runs(without_date(&detail.logged())),
-        };
-        (index, event, text)
-    });
-    let read: Vec<_> = read
-        .filter(|(_, event, text)| event.kind != EventKind::Note || !text.starts_with(FAULT_NOTE))
-        .collect();
-    let mut often: BTreeMap<&str, usize> = BTreeMap::new();
-    for (_, _, text) in &read {
-        *often.entry(super::words::first_word(text)).or_default() += 1;
+/// Returns the text of a log line, an error, a reached property, or a note of the test that is not a span already.
+fn note_text(trace: &Trace<'_>, index: usize) -> Option<String> {
+    let logged = || without_runs(without_date(&trace.detail(index).logged()));
+    match trace.events[index].kind {
+        EventKind::Property => Some(format!("for the first time: {}", trace.detail(index).name)),
+        EventKind::Error => Some(format!("ends with an error: {}", trace.detail(index).exit_reason())),
+        EventKind::Log => Some(logged()),
+        EventKind::Note => Some(logged()).filter(|text| !text.starts_with(FAULT_NOTE)),
+        _ => None,
     }
+}
+
+/// Returns a step for each [`note_text`]. A line scores higher if its first word is rare, and if it is recent, severe,
+/// on the chain of causes, or shares a number with the witness.
+fn note_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
+    let trace = run.trace;
+    let notes: Vec<_> =
+        (0..trace.events.len()).filter_map(|index| Some((index, note_text(trace, index)?))).collect();
+    let mut first_words: BTreeMap<&str, usize> = BTreeMap::new();
+    for (_, text) in &notes {
+        *first_words.entry(first_word(text)).or_default() += 1;
+    }
+    let of_witness = words_with_digits(run.violation.map_or("", |violation| &violation.witness));
     let on_chain: BTreeSet<usize> = run.past.chain.iter().copied().collect();
-    let step = |(number, (index, event, text)): (usize, &(usize, &super::trace::TraceEvent, String))| {
-        let rare = rarity(often[super::words::first_word(text)] - 1, 2.0);
-        let shared = clues(text).intersection(&wanted).count().min(2) as f64;
-        let is_caused = event.cause.is_some_and(|cause| on_chain.contains(&cause));
-        let mut score = rare * (0.5 + 1.5 * recency(number, read.len(), 10.0)) + shared;
-        if is_caused {
+    let mut steps = Vec::new();
+    for (number, (index, text)) in notes.iter().enumerate() {
+        let event = &trace.events[*index];
+        let rare = rarity(first_words[first_word(text)] - 1, 2.0);
+        let shared_words = words_with_digits(text).intersection(&of_witness).count().min(2) as f64;
+        let mut score = rare * (0.5 + 1.5 * recency(number, notes.len(), 10.0)) + shared_words;
+        if event.cause.is_some_and(|cause| on_chain.contains(&cause)) {
             score += 1.5;
         }
         if event.kind == EventKind::Error {
@@ -313,18 +300,16 @@ fn notes(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         } else if !text.starts_with("DEBUG") && !text.starts_with("TRACE") {
             score += 1.5 * rare;
         }
-        if event.kind == EventKind::Note && event.node != 0 {
-            // What the test does to a node: a fault.
-            let text = format!("{} {}", run.trace.called(event.node), cut(text, 200));
-            let score = if run.is_reduced { 9.0 } else { 4.0 };
-            return ReportStep::new(StepKind::Fault, *index, event.node, text, score);
-        }
-        let is_dull = matches!(event.kind, EventKind::Property | EventKind::Note);
-        let score = if is_dull { 0.3 } else { score };
-        let text = format!("{}: {}", run.trace.called(event.node), cut(text, 200));
-        ReportStep::new(StepKind::Note, *index, event.node, text, score)
-    };
-    read.iter().enumerate().map(step).collect()
+        let (kind, separator, score) = match event.kind {
+            // What the test does to a node is a fault.
+            EventKind::Note if event.node != TEST_NODE => (StepKind::Fault, " ", run.fault_score()),
+            EventKind::Note | EventKind::Property => (StepKind::Note, ": ", ROUTINE),
+            _ => (StepKind::Note, ": ", score),
+        };
+        let text = format!("{}{separator}{}", trace.name_of(event.node), cut(text, 200));
+        steps.push(ReportStep::new(kind, *index, event.node, text, score));
+    }
+    steps
 }
 
 /// Returns a line of a log without the date with which a logger begins it: the step has the true time.
@@ -340,36 +325,32 @@ fn without_date(line: &str) -> &str {
 /// Returns the test's direct calls into a node that led to the violation. They are not messages.
 fn calls_of_the_test(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let ParsedRun { trace, past, messages, .. } = run;
-    let pairs = past.chain.windows(2).filter_map(|pair| {
-        let [index, cause] = [pair[0], pair[1]].map(|index| &trace.events[index]);
-        let is_call = (index.kind, cause.kind) == (EventKind::Run, EventKind::Run)
-            && index.node != 0
-            && cause.node == 0;
-        let starts_it = || {
-            trace.events[pair[1]..pair[0]]
-                .iter()
-                .any(|event| event.kind == EventKind::Node && event.node == index.node)
-        };
+    let mut steps = Vec::new();
+    for pair in past.chain.windows(2) {
+        let (last, first) = (pair[0], pair[1]);
+        let (caller, callee) = (&trace.events[first], &trace.events[last]);
+        let is_call = [caller.kind, callee.kind] == [EventKind::Run; 2]
+            && caller.node == TEST_NODE
+            && callee.node != TEST_NODE;
         // Setting up the run, or starting a node, does not count as a call.
-        if !is_call || cause.at == 0 || starts_it() {
-            return None;
+        let mut between = trace.events[first..last].iter();
+        if !is_call
+            || caller.at == 0
+            || between.any(|event| event.kind == EventKind::Node && event.node == callee.node)
+        {
+            continue;
         }
-        let waited = index.at - cause.at;
-        let late = if waited > messages.usual_delay {
-            format!(", which gets to it {} later", time(waited))
-        } else {
-            String::new()
-        };
-        let text = format!("the test calls {}{late}", trace.called(index.node));
-        let mut step = ReportStep::new(StepKind::Call, pair[1], 0, text, 8.0);
-        step.last = pair[0];
-        Some(step)
-    });
-    pairs.collect()
+        let mut text = format!("the test calls {}", trace.name_of(callee.node));
+        if callee.at - caller.at > messages.usual_delay {
+            text += &format!(", which gets to it {} later", time(callee.at - caller.at));
+        }
+        steps.push(ReportStep { last, ..ReportStep::new(StepKind::Call, first, TEST_NODE, text, 8.0) });
+    }
+    steps
 }
 
-/// Returns the words that stand for one thing: ids, values, and short strings.
-pub(super) fn values(text: &str) -> BTreeSet<&str> {
+/// Returns the words that probably identify one thing, such as `#7`, `v12` or a long number.
+fn values(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_alphanumeric() || matches!(c, '.' | '-' | '_' | '#')));
     let is_value = |word: &&str| {
         let digits = word.chars().filter(char::is_ascii_digit).count();

@@ -1,6 +1,6 @@
 //! Describes preemptions as steps of a report: where a thread was interrupted, and where another one continued.
 
-use super::{ParsedRun, ReportStep, StepKind};
+use super::{FAULT, NEEDED_FAULT, ParsedRun, ReportStep, StepKind};
 use crate::report::html::EventKind;
 
 /// The number of last preemptions before the failure that score as high as faults, in a run without clients.
@@ -8,29 +8,28 @@ const RECENT: usize = 3;
 /// If a shrunk run has at most this many preemptions, the failure probably needs them, so all score as high as faults.
 const FEW: usize = 6;
 
-pub(super) fn switch_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
+pub(super) fn preemption_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let mut steps: Vec<ReportStep> = Vec::new();
-    for (index, event) in
-        run.trace.events.iter().enumerate().filter(|(_, event)| event.kind == EventKind::Thread)
-    {
+    for (index, event) in run.trace.of_kind(EventKind::Thread) {
         let detail = run.trace.detail(index);
         if detail.what == "preempted" {
-            let text = format!("{}: {}", run.trace.called(event.node), detail.message);
+            let text = format!("{}: {}", run.trace.name_of(event.node), detail.message);
             steps.push(ReportStep::new(StepKind::Note, index, event.node, text, 0.2));
         } else if let Some(step) = steps.iter_mut().rfind(|step| step.node == event.node) {
             // The event says where a thread continued, which completes the node's latest preemption.
             step.text = format!("{}; {}", step.text, detail.message);
         }
     }
-    let are_needed = run.is_reduced && steps.len() <= FEW;
+    let are_needed = run.is_shrunk && steps.len() <= FEW;
     // The last preemptions can explain the crash of one program. In a cluster with clients, the cause is usually much
     // earlier.
     if !are_needed && run.spans.iter().any(|span| span.client.is_some()) {
         return steps;
     }
     let before_end = steps.iter_mut().rev().filter(|step| step.first <= run.past.end);
-    for step in before_end.take(if are_needed { FEW } else { RECENT }) {
-        step.score = if are_needed { 9.0 } else { 4.0 };
+    let (count, score) = if are_needed { (FEW, NEEDED_FAULT) } else { (RECENT, FAULT) };
+    for step in before_end.take(count) {
+        step.score = score;
     }
     steps
 }

@@ -3,19 +3,20 @@
 
 use super::{ParsedRun, ReportStep, StepKind, values};
 use crate::report::html::words::time;
-use crate::report::html::{Span, SpanKind, TracedMessage};
+use crate::report::html::{Span, TracedMessage};
 
 /// The score of the steps that show a retry: above that of the operations that contradict each other.
 const SCORE: f64 = 20.0;
 
-/// Finds the latest retried request that contains one of `wanted`, the values in the witness. Adds a remark to both
+/// Finds the latest retried request that contains one of `witness_values`, the values in the witness. Adds a remark to both
 /// attempts, and raises their scores and those of the disk writes that followed them.
-pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], wanted: &[&str]) {
+pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], witness_values: &[&str]) {
     let is_about_value = |span: &&Span| {
-        span.what == SpanKind::Operation && values(&span.text).iter().any(|value| wanted.contains(value))
+        span.is_operation() && values(&span.text).iter().any(|value| witness_values.contains(value))
     };
     let mut operations = run.spans.iter().rev().filter(is_about_value);
-    let Some(Retry { first, last, value }) = operations.find_map(|span| retry(run, steps, span, wanted))
+    let Some(Retry { first, last, value }) =
+        operations.find_map(|span| find_retry(run, steps, span, witness_values))
     else {
         return;
     };
@@ -29,7 +30,7 @@ pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], wanted: &[&st
         let request = &run.messages.all[steps[index].messages[0]];
         steps[index].score += SCORE;
         let is_its_write = |step: &&mut ReportStep| {
-            step.look == StepKind::Disk
+            step.kind == StepKind::Disk
                 && step.node == request.to
                 && request.arrived.is_some_and(|arrived| step.first > arrived)
                 && values(&step.text).contains(value)
@@ -48,35 +49,38 @@ struct Retry<'a> {
 }
 
 /// Finds in an operation a request that has arrived twice, unless the server had turned it down the first time.
-fn retry<'a>(
+fn find_retry<'a>(
     run: &ParsedRun<'_>,
     steps: &[ReportStep],
     span: &Span,
-    wanted: &[&'a str],
+    witness_values: &[&'a str],
 ) -> Option<Retry<'a>> {
     let begin = steps.partition_point(|step| step.first < span.first);
     let end = steps.partition_point(|step| step.first <= span.last.unwrap_or(usize::MAX));
-    let is_request =
-        |index: &usize| steps[*index].look == StepKind::Message && steps[*index].node == span.node;
-    let message = |index: usize| &run.messages.all[steps[index].messages[0]];
-    let payload = |request: &TracedMessage| run.trace.detail(request.sent).payload;
-    let value = |index| {
-        let payload = payload(message(index));
-        wanted.iter().copied().find(|value| values(&payload).contains(value))
+    let request_of = |step: usize| &run.messages.all[steps[step].messages[0]];
+    let payload = |message: &TracedMessage| run.trace.detail(message.sent).payload;
+    let answer_payload = |request: &TracedMessage| run.messages.answer_to(request).map(payload);
+    let value_in = |step| {
+        let payload = payload(request_of(step));
+        witness_values.iter().copied().find(|value| values(&payload).contains(value))
     };
-    let requests: Vec<usize> =
-        (begin..end).filter(is_request).filter(|index| value(*index).is_some()).collect();
-    let last = *requests.iter().rfind(|index| message(**index).arrived.is_some())?;
-    let answer = |request: &TracedMessage| request.answer.map(|answer| &run.messages.all[answer]);
-    // An attempt may have taken effect if the client retried before any answer, or got the same answer both times.
-    let is_first_attempt = |pair: &&[usize]| {
-        let (request, next) = (message(pair[0]), message(pair[1]));
-        let is_late = answer(request).and_then(|answer| answer.arrived).is_none_or(|at| at > next.sent);
-        pair[0] < last
-            && request.arrived.is_some()
-            && (is_late || answer(request).map(payload) == answer(message(last)).map(payload))
-            && (request.kind, payload(request)) == (message(last).kind, payload(message(last)))
-    };
-    let first = requests.windows(2).find(is_first_attempt)?[0];
-    Some(Retry { first, last, value: value(last)? })
+    let attempts: Vec<usize> = (begin..end)
+        .filter(|&step| {
+            steps[step].kind == StepKind::Message && steps[step].node == span.node && value_in(step).is_some()
+        })
+        .collect();
+    let last = *attempts.iter().rfind(|step| request_of(**step).arrived.is_some())?;
+    let retry = request_of(last);
+    for pair in attempts.windows(2).filter(|pair| pair[0] < last) {
+        let (request, next) = (request_of(pair[0]), request_of(pair[1]));
+        let is_same_request = request.kind == retry.kind && payload(request) == payload(retry);
+        // An attempt may have taken effect if the client retried before any answer, or got the same answer both times.
+        let answered = run.messages.answer_to(request).and_then(|answer| answer.arrived);
+        let may_have_effect = answered.is_none_or(|event| event > next.sent)
+            || answer_payload(request) == answer_payload(retry);
+        if request.arrived.is_some() && is_same_request && may_have_effect {
+            return Some(Retry { first: pair[0], last, value: value_in(last)? });
+        }
+    }
+    None
 }

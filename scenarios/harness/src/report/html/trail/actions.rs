@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::report::html::trace::EventDetail;
-use crate::report::html::{LogEntry, ParsedRun, SegmentRole};
+use crate::report::html::{LogEntry, MessageRole, ParsedRun};
 use crate::support::LogLevel;
 
 /// TCP segments are joined into one message if they are at most this many nanoseconds apart.
@@ -52,98 +52,95 @@ struct NodePort {
     port: u64,
 }
 
-/// Returns all output of the nodes up to the failure: first the network messages, then the log entries. An *action*
-/// here is one such output, not the administrative work of a storm.
-pub(super) fn actions(run: &ParsedRun<'_>, logs: &[LogEntry]) -> Vec<NodeOutput> {
-    let mut actions = messages(run);
-    actions.extend(logs.iter().filter(|entry| entry.event <= run.past.end).map(|entry| NodeOutput {
-        event: entry.event,
-        node: entry.node,
-        // For a JSON log entry, include the raw line, because ids may be in fields other than the
-        // message.
-        text: match entry.lines[0].starts_with('{') && !entry.message.starts_with('{') {
-            true => format!("{} {}", entry.message, entry.lines[0]),
-            false => entry.message.clone(),
-        },
-        level: entry.level,
-        transfer: None,
-    }));
-    actions
+/// One direction of a connection: the sender and the receiver.
+type Flow = [NodePort; 2];
+
+/// Returns all output of the nodes up to the failure: first the network messages, then the log entries.
+pub(super) fn node_outputs(run: &ParsedRun<'_>, logs: &[LogEntry]) -> Vec<NodeOutput> {
+    let mut outputs = reassemble_messages(run);
+    for entry in logs.iter().filter(|entry| entry.event <= run.past.end) {
+        let mut text = entry.message.clone();
+        // For a JSON log entry, include the raw line, because ids may be in fields other than the message.
+        if entry.lines[0].starts_with('{') && !text.starts_with('{') {
+            text += &format!(" {}", entry.lines[0]);
+        }
+        outputs.push(NodeOutput {
+            event: entry.event,
+            node: entry.node,
+            text,
+            level: entry.level,
+            transfer: None,
+        });
+    }
+    outputs
 }
 
-fn messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
-    let at = |event: usize| run.trace.events[event].at;
-    let mut actions: Vec<NodeOutput> = Vec::new();
-    // `latest` maps each direction of a connection to its most recent action. `lost` maps each lost
-    // segment to the action that contains it.
-    let mut latest: BTreeMap<[NodePort; 2], usize> = BTreeMap::new();
-    let mut lost = BTreeMap::new();
-    // The `[client, server]` sockets of each connection. The side that sends data first is assumed
-    // to be the client.
-    let mut clients = BTreeSet::new();
-    let all = run.messages.all.iter().filter(|msg| msg.sent <= run.past.end && !msg.is_copy);
-    for message in
-        all.filter(|msg| matches!(msg.role, SegmentRole::Data | SegmentRole::Resent | SegmentRole::Reset))
-    {
-        let detail = run.trace.detail(message.sent);
-        let from = NodePort { node: message.from, port: detail.from_port };
-        let to = NodePort { node: message.to, port: detail.to_port };
-        // A retransmission adds no text, but may deliver the lost segments that it covers.
-        if message.role == SegmentRole::Resent {
+/// Joins consecutive TCP segments into messages, and records whether each arrived and which request it answers.
+fn reassemble_messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
+    let at = |event: usize| run.trace.at(event);
+    let mut outputs: Vec<NodeOutput> = Vec::new();
+    // Indices into `outputs`: the latest of each flow, and the one of each lost segment by its sequence number.
+    let mut latest: BTreeMap<Flow, usize> = BTreeMap::new();
+    let mut lost: BTreeMap<(Flow, u64), usize> = BTreeMap::new();
+    // The side of a connection that sends data first is assumed to be the client.
+    let mut client_flows = BTreeSet::new();
+    for segment in run.messages.all.iter().filter(|msg| msg.sent <= run.past.end && !msg.is_copy) {
+        if !matches!(segment.role, MessageRole::Data | MessageRole::Resent | MessageRole::Reset) {
+            continue;
+        }
+        let detail = run.trace.detail(segment.sent);
+        let from = NodePort { node: segment.from, port: detail.from_port };
+        let to = NodePort { node: segment.to, port: detail.to_port };
+        let flow = [from, to];
+        let (previous, opposite) = (latest.get(&flow).copied(), latest.get(&[to, from]).copied());
+        if segment.role == MessageRole::Resent {
+            // A retransmission adds no text, but may deliver the lost segments that it covers.
             let first = detail.seq.unwrap_or(0);
-            for (_, index) in
-                lost.range(([from, to], first)..([from, to], first.saturating_add(message.bytes)))
-            {
-                let action: &mut NodeOutput = &mut actions[*index];
-                if let Some(transfer) = &mut action.transfer {
-                    transfer.arrived = transfer.arrived.or(message.arrived);
+            for (_, index) in lost.range((flow, first)..(flow, first.saturating_add(segment.bytes))) {
+                if let Some(transfer) = &mut outputs[*index].transfer {
+                    transfer.arrived = transfer.arrived.or(segment.arrived);
                 }
             }
             continue;
         }
-        let opposite = latest.get(&[to, from]).copied();
-        if message.role == SegmentRole::Reset {
-            if let Some(transfer) = opposite.and_then(|index| actions[index].transfer.as_mut()) {
-                transfer.is_rejected |= transfer.arrived.map(at) == Some(at(message.sent));
+        if segment.role == MessageRole::Reset {
+            if let Some(transfer) = opposite.and_then(|index| outputs[index].transfer.as_mut()) {
+                transfer.is_rejected |= transfer.arrived.map(at) == Some(at(segment.sent));
             }
             continue;
         }
-        // A TCP segment (it has `seq`) extends the last message, unless the other side has sent one since.
-        let is_continued = |index: &usize| {
-            detail.seq.is_some()
-                && opposite < Some(*index)
-                && actions[*index].text.len() < MAX_LENGTH
-                && at(message.sent).saturating_sub(at(actions[*index].event))
-                    <= max_gap(&actions[*index].text)
+        if opposite.is_none() {
+            client_flows.insert(flow);
+        }
+        let has_room = |output: &NodeOutput| {
+            output.text.len() < MAX_LENGTH
+                && at(segment.sent).saturating_sub(at(output.event)) <= max_gap(&output.text)
         };
-        let index = latest.get(&[from, to]).copied().filter(is_continued).unwrap_or(actions.len());
-        clients.extend(opposite.is_none().then_some([from, to]));
-        if index == actions.len() {
-            // A server's message answers the client's latest one, unless that already has an answer.
-            let request = opposite
-                .filter(|index| !clients.contains(&[from, to]) && Some(index) > latest.get(&[from, to]));
-            let transfer =
-                Some(MessageTransfer { to: message.to, arrived: None, is_rejected: false, request });
-            let text = String::new();
-            actions.push(NodeOutput {
-                event: message.sent,
-                node: message.from,
-                text,
-                level: LogLevel::Info,
-                transfer,
-            });
+        let index = match previous {
+            // A TCP segment (it has `seq`) extends the last message, unless the other side has sent one since.
+            Some(index) if detail.seq.is_some() && opposite < previous && has_room(&outputs[index]) => index,
+            _ => {
+                // A server's message answers the client's latest one, unless that already has an answer.
+                let request =
+                    if opposite > previous && !client_flows.contains(&flow) { opposite } else { None };
+                let transfer =
+                    Some(MessageTransfer { to: to.node, arrived: None, is_rejected: false, request });
+                let (event, level) = (segment.sent, LogLevel::Info);
+                outputs.push(NodeOutput { event, node: from.node, text: String::new(), level, transfer });
+                outputs.len() - 1
+            }
+        };
+        let output = &mut outputs[index];
+        output.text = format!("{} {}", output.text, readable_text(&detail)).trim().to_owned();
+        if let Some(transfer) = &mut output.transfer {
+            transfer.arrived = segment.arrived;
         }
-        let action = &mut actions[index];
-        action.text = format!("{} {}", action.text, text(&detail)).trim().to_owned();
-        if let Some(transfer) = &mut action.transfer {
-            transfer.arrived = message.arrived;
-        }
-        latest.insert([from, to], index);
-        if let (Some(seq), None) = (detail.seq, message.arrived) {
-            lost.insert(([from, to], seq), index);
+        latest.insert(flow, index);
+        if let (Some(seq), None) = (detail.seq, segment.arrived) {
+            lost.insert((flow, seq), index);
         }
     }
-    actions
+    outputs
 }
 
 fn max_gap(text: &str) -> u64 {
@@ -152,7 +149,7 @@ fn max_gap(text: &str) -> u64 {
     if is_http { BODY_GAP } else { SEGMENT_GAP }
 }
 
-fn text<'a>(detail: &'a EventDetail<'_>) -> &'a str {
+fn readable_text<'a>(detail: &'a EventDetail<'_>) -> &'a str {
     let is_byte = |word: &str| word.len() == 2 && u8::from_str_radix(word, 16).is_ok();
     let is_dump = detail.payload.split(' ').next().is_some_and(is_byte);
     if is_dump || !detail.text.is_empty() { &detail.text } else { detail.payload.trim_matches('"') }

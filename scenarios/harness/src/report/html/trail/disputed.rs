@@ -16,9 +16,8 @@ use crate::history::dispute::{Dispute, DisputedValue};
 use crate::outcome::{RunResult, StoryKind};
 use crate::report::html::explained::LocatedDispute;
 use crate::report::html::key_lines::{self, TimeWindow};
-use crate::report::html::steps::describe_fault;
 use crate::report::html::words::cut;
-use crate::report::html::{EventKind, LogEntry, OutageKind, ParsedRun, Span, SpanKind};
+use crate::report::html::{EventKind, LogEntry, OutageKind, ParsedRun, Span};
 use crate::report::with_aliases;
 
 /// The maximum number of rows that are shown at first, and of all rows.
@@ -50,49 +49,58 @@ struct RowGroup {
     reserved: usize,
 }
 
+/// Builds the table in three stages: it collects a group of rows for each kind of evidence, adds remarks to them, and
+/// lets [`choose`] share the visible rows among the groups. Returns `None` if the history is not violated.
 pub(in crate::report) fn disputed_trail(
     run: &ParsedRun<'_>,
     logs: &[LogEntry],
     outcome: Option<&RunResult>,
 ) -> Option<Trail> {
-    // Do not use `run.past.explained`, which is `None` if the report is about another failure than the history.
-    let explained = &LocatedDispute::of(run.trace, run.spans)?;
-    let disputed = explained.dispute.disputed.as_ref();
-    let name = disputed.map(|value| cut(&with_aliases(&value.value), 40)).unwrap_or_default();
-    let copies = ValueCopies::of(run, &name, disputed.map_or(0, |value| value.since));
-    let operations = operations(run, explained, &copies, &name);
+    // Do not use `run.past.dispute`, which is `None` if the report is about another failure than the history.
+    let dispute = &LocatedDispute::of(run.trace, run.spans)?;
+    let value = dispute.evidence.disputed.as_ref();
+    let name = value.map(|value| cut(&with_aliases(&value.value), 40)).unwrap_or_default();
+    let copies = ValueCopies::of(run, &name, value.map_or(0, |value| value.since));
+    let operations = operations(run, dispute, &copies);
     let servers = servers(run);
+
+    // A step is the arrival or loss of a message with the value, or the change of a file with it.
     let mut steps = copies.transfers(&servers);
     steps.extend(copies.changes());
     let period = AnomalyPeriod::of(run, &operations, &steps)?;
-    let is_duplicated = disputed.is_some_and(|value| value.reads.iter().any(|read| read.occurrences > 1));
-    let wrong_read = operations.iter().find(|op| op.is_first_wrong && is_duplicated);
-    let duplications = wrong_read
-        .map(|op| duplications(run, &copies, &servers, op.row.event, op.server))
-        .unwrap_or_default();
+    let is_duplicated = value.is_some_and(|value| value.reads.iter().any(|read| read.occurrences > 1));
+    let duplications = match operations.iter().find(|op| op.is_first_wrong) {
+        Some(read) if is_duplicated => duplications(run, &copies, &servers, read.row.event, read.server),
+        _ => Vec::new(),
+    };
     steps.retain(|step| duplications.iter().all(|row| row.event != step.event));
-    let mut repeats: Vec<_> = steps.extract_if(.., |row| row.rank == RowRank::Repetition).collect();
-    let mut steps = joined(run, steps, &barriers(run, &operations, &duplications));
+    let mut hidden: Vec<_> = steps.extract_if(.., |row| row.rank == RowRank::Repetition).collect();
+    let mut steps = join_steps(run, steps, &barriers(run, &operations, &duplications));
     let mut removals: Vec<_> = steps.extract_if(.., |row| row.rank == RowRank::Removal).collect();
-    for row in removals.iter_mut() {
-        row.remarks.extend(warning_near(logs, row));
-    }
     steps.order_by_key(|row| (row.rank == RowRank::Mention, !period.events.contains(&row.event)));
+
+    // A removal names its fault and quotes a nearby warning, so these need no visible rows of their own.
     let mut faults = period.faults(&servers);
-    repeats.extend(faults.extract_if(.., |fault| removals.iter().any(|row| names_fault(row, fault))));
+    hidden.extend(faults.extract_if(.., |fault| removals.iter().any(|row| names_fault(row, fault))));
     let mut lines = period.log_lines(logs);
-    lines.retain(|line| !removals.iter().flat_map(|row| &row.remarks).any(|remark| *remark == line.text));
+    for row in &mut removals {
+        row.remarks.extend(warning_near(logs, row));
+        lines.retain(|line| !row.remarks.contains(&line.text));
+    }
     for row in removals.iter_mut().chain(lines.iter_mut().filter(|row| row.rank == RowRank::Notable)) {
         row.remarks.extend(period.last_sender(row, &servers));
     }
-    let subject = subject(run, disputed, &removals);
+
     // The write and the contradicting reads come first; without a disputed value, all contradicting operations.
-    let is_central = |op: &DisputedOp<'_>| {
-        op.is_write || op.row.rank == RowRank::Contradiction && (op.is_reading || disputed.is_none())
-    };
-    let (central, others): (Vec<_>, Vec<_>) = operations.into_iter().partition(is_central);
-    let [central, others] =
-        [central, others].map(|rows| rows.into_iter().map(|op| op.row).collect::<Vec<_>>());
+    let (mut central, mut others) = (Vec::new(), Vec::new());
+    for op in operations {
+        if op.is_write || op.row.rank == RowRank::Contradiction && (op.is_read || value.is_none()) {
+            central.push(op.row);
+        } else {
+            others.push(op.row);
+        }
+    }
+    let is_related = is_related_to_failure(run, value, &removals);
     let mut rows = choose([
         RowGroup { rows: central, reserved: SHOWN },
         RowGroup { rows: duplications, reserved: 3 },
@@ -103,19 +111,18 @@ pub(in crate::report) fn disputed_trail(
         RowGroup { rows: lines, reserved: 1 },
         RowGroup { rows: others, reserved: 1 },
     ]);
-    rows.extend(repeats);
+    rows.extend(hidden);
     rows.truncate(MAX_ROWS);
     rows.order_by_key(|row| (row.event, row.rank != RowRank::Fault));
     // Advice on changing the workload does not help someone who is looking at a planted bug.
     let profile = outcome.filter(|run| run.bug.is_none()).map(|run| run.profile);
-    let note = note(&explained.dispute, &copies, &name, profile);
     Some(Trail {
-        value: disputed.map(|_| name.clone()),
+        subject: if is_related { TrailSubject::Dispute } else { TrailSubject::UnrelatedDispute },
+        value: value.is_some().then(|| name.clone()),
         rows,
-        subject,
-        title: Some(title(run, disputed, &name)),
+        title: Some(title(run, value, &name)),
         has_copies: !run.trace.value_matches.is_empty(),
-        note,
+        note: note(&dispute.evidence, &copies, profile),
     })
 }
 
@@ -124,22 +131,20 @@ fn names_fault(removal: &Row, fault: &Row) -> bool {
     (removal.node, removal.at) == (fault.node, fault.at) && !removal.text.contains(LOST_WITH_UNLINKED)
 }
 
-/// Decides whether the violated history is related to the failure that the report explains.
-fn subject(run: &ParsedRun<'_>, disputed: Option<&DisputedValue>, removals: &[Row]) -> TrailSubject {
-    let is_named = |value: &DisputedValue| {
-        value.is_distinctive
-            && run.violation.is_some_and(|why| values::find(&why.witness, &value.value).is_some())
+/// Returns whether the violated history has to do with the failure that the report explains.
+fn is_related_to_failure(run: &ParsedRun<'_>, value: Option<&DisputedValue>, removals: &[Row]) -> bool {
+    let is_in_witness = |value: &DisputedValue| {
+        run.violation.is_some_and(|violation| values::find(&violation.witness, &value.value).is_some())
     };
-    let is_related = run.past.explained.is_some()
-        || disputed.is_some_and(is_named)
-        || removals.iter().any(|row| row.node == run.past.node);
-    if is_related { TrailSubject::Dispute } else { TrailSubject::UnrelatedDispute }
+    run.past.dispute.is_some()
+        || value.is_some_and(|value| value.is_distinctive && is_in_witness(value))
+        || removals.iter().any(|row| row.node == run.past.node)
 }
 
 fn title(run: &ParsedRun<'_>, disputed: Option<&DisputedValue>, name: &str) -> String {
     let title = match disputed {
-        Some(it) if it.value != name && it.is_distinctive => {
-            format!("What happened to {name}, short for {}", it.value)
+        Some(DisputedValue { value, is_distinctive: true, .. }) if value != name => {
+            format!("What happened to {name}, short for {value}")
         }
         Some(DisputedValue { key: Some(key), .. }) => {
             format!("What happened to the value {name} of key {}", cut(key, 40))
@@ -147,14 +152,17 @@ fn title(run: &ParsedRun<'_>, disputed: Option<&DisputedValue>, name: &str) -> S
         Some(_) => format!("What happened to the value {name}"),
         None => "The operations that contradict each other".to_owned(),
     };
-    if run.past.explained.is_some() { title } else { format!("The history is wrong too. {title}") }
+    if run.past.dispute.is_some() { title } else { format!("The history is wrong too. {title}") }
 }
 
 /// Returns all rows, beginning with those that are shown. After their reserved rows, the groups take turns.
 fn choose<const N: usize>(groups: [RowGroup; N]) -> Vec<Row> {
     let mut ranked = Vec::new();
     for RowGroup { rows, reserved } in groups {
-        ranked.extend((1_usize..).map(|place| place.saturating_sub(reserved)).zip(rows));
+        // The reserved rows all have turn 0.
+        ranked.extend(
+            rows.into_iter().enumerate().map(|(index, row)| ((index + 1).saturating_sub(reserved), row)),
+        );
     }
     ranked.order_by_key(|(turn, _)| *turn);
     ranked.into_iter().enumerate().map(|(place, (_, row))| Row { is_shown: place < SHOWN, ..row }).collect()
@@ -162,33 +170,32 @@ fn choose<const N: usize>(groups: [RowGroup; N]) -> Vec<Row> {
 
 /// Returns the events that may cause later steps, so that rows must not be joined across them.
 fn barriers(run: &ParsedRun<'_>, operations: &[DisputedOp<'_>], duplications: &[Row]) -> BTreeSet<usize> {
-    let changes =
-        run.spans.iter().filter(|span| span.what == SpanKind::Fault || span.is_leader).map(|span| span.first);
+    let changes = run.spans.iter().filter(|span| span.is_fault() || span.is_leader).map(|span| span.first);
     operations.iter().map(|op| &op.row).chain(duplications).map(|row| row.event).chain(changes).collect()
 }
 
 /// Joins the consecutive steps of each server. A joined step appears earlier than it happened, so it must not pass
 /// its cause: one of the `barriers`, or for a message any step of another server.
-fn joined(run: &ParsedRun<'_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) -> Vec<Row> {
+fn join_steps(run: &ParsedRun<'_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) -> Vec<Row> {
     steps.order_by_key(|row| row.event);
     let mut rows: Vec<Row> = Vec::new();
     for step in steps {
         let may_pass_sender = run.trace.events[step.event].kind == EventKind::Deliver
             && rows.last().is_some_and(|row| row.node != step.node);
         // A removal, the highest rank among these steps, always keeps its own row.
-        let continues = |row: &&mut Row| {
+        let can_join = |row: &Row| {
             row.rank.max(step.rank) != RowRank::Removal
                 && step.at.abs_diff(row.at) <= TOGETHER
                 && row.text.len() + step.text.len() <= MAX_JOINED
                 && !may_pass_sender
                 && barriers.range(row.event..=step.event).next().is_none()
         };
-        match rows.iter_mut().rfind(|row| row.node == step.node).filter(continues) {
-            Some(row) => {
+        match rows.iter_mut().rfind(|row| row.node == step.node) {
+            Some(row) if can_join(row) => {
                 row.text.push_str(&format!("; {}", step.text));
                 row.rank = row.rank.max(step.rank);
             }
-            None => rows.push(step),
+            _ => rows.push(step),
         }
     }
     rows
@@ -196,7 +203,7 @@ fn joined(run: &ParsedRun<'_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) 
 
 fn warning_near(logs: &[LogEntry], row: &Row) -> Option<String> {
     let near = logs.iter().filter(|entry| entry.node == row.node && entry.at.abs_diff(row.at) <= NEAR);
-    near.filter(|entry| key_lines::tells_of_loss(entry))
+    near.filter(|entry| key_lines::may_report_loss(entry))
         .min_by_key(|entry| entry.at.abs_diff(row.at))
         .map(quoted)
 }
@@ -208,26 +215,24 @@ fn quoted(entry: &LogEntry) -> String {
 impl<'a> AnomalyPeriod<'a> {
     fn of(run: &'a ParsedRun<'a>, operations: &[DisputedOp<'_>], steps: &[Row]) -> Option<Self> {
         let has_wrong_read = operations.iter().any(|op| op.is_first_wrong);
-        let central = operations.iter().filter(|op| op.is_write || op.is_first_wrong || !has_wrong_read);
-        let removals = steps.iter().filter(|row| row.rank == RowRank::Removal);
-        // What makes a single operation wrong may go back to the first fault.
-        let start = central.clone().map(|op| op.span.first).min();
-        let start = if central.clone().count() > 1 { start } else { None };
-        let first_fault = run.spans.iter().find(|span| span.what == SpanKind::Fault).map(|span| span.first);
-        Some(AnomalyPeriod {
-            run,
-            events: start.or(first_fault).unwrap_or(0)..=central.clone().map(|op| op.row.event).max()?,
-            suspects: central
-                .clone()
-                .filter_map(|op| op.server)
-                .chain(removals.clone().map(|row| row.node))
-                .collect(),
-            moments: central.map(|op| op.row.at).chain(removals.map(|row| row.at)).collect(),
-        })
+        let central: Vec<_> =
+            operations.iter().filter(|op| op.is_write || op.is_first_wrong || !has_wrong_read).collect();
+        let end = central.iter().map(|op| op.row.event).max()?;
+        let start = if central.len() > 1 {
+            central.iter().map(|op| op.span.first).min()?
+        } else {
+            // What makes a single operation wrong may go back to the first fault.
+            run.spans.iter().find(|span| span.is_fault()).map_or(0, |span| span.first)
+        };
+        let removals = || steps.iter().filter(|row| row.rank == RowRank::Removal);
+        let suspects =
+            central.iter().filter_map(|op| op.server).chain(removals().map(|row| row.node)).collect();
+        let moments = central.iter().map(|op| &op.row).chain(removals()).map(|row| row.at).collect();
+        Some(AnomalyPeriod { run, events: start..=end, suspects, moments })
     }
 
     fn at(&self, event: usize) -> u64 {
-        self.run.trace.events[event].at
+        self.run.trace.at(event)
     }
 
     /// Returns the time between a span and the nearest of `moments`.
@@ -236,10 +241,10 @@ impl<'a> AnomalyPeriod<'a> {
         self.moments.iter().map(|at| from.saturating_sub(*at).max(at.saturating_sub(until))).min()
     }
 
+    /// Returns the faults that overlap this period, the most relevant first; in a shrunk run, also all earlier ones.
     fn faults(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
         let run = self.run;
-        let earlier =
-            run.spans.iter().filter(|span| span.what == SpanKind::Fault && span.first <= *self.events.end());
+        let earlier = run.spans.iter().filter(|span| span.is_fault() && span.first <= *self.events.end());
         let is_over = |span: &Span| span.last.is_some_and(|last| last < *self.events.start());
         let is_outage = |span: &Span| match run.trace.events[span.first].kind {
             EventKind::Node => true,
@@ -251,18 +256,14 @@ impl<'a> AnomalyPeriod<'a> {
         let last_outage = |node: &usize| Some(ended.clone().rfind(|span| span.node == *node)?.first);
         let last_outages: Vec<_> = self.suspects.iter().filter_map(last_outage).collect();
         let mut faults: Vec<_> = earlier
-            .filter(|span| run.is_reduced || !is_over(span) || last_outages.contains(&span.first))
+            .filter(|span| run.is_shrunk || !is_over(span) || last_outages.contains(&span.first))
             .collect();
         // `false` sorts first: prefer faults of servers, then ongoing ones, outages, related and near ones.
         faults.order_by_key(|span| {
             let is_related = self.suspects.contains(&span.node) || span.outage == Some(OutageKind::CutOff);
             (!servers.contains(&span.node), is_over(span), !is_outage(span), !is_related, self.distance(span))
         });
-        let rows = faults
-            .into_iter()
-            .map(|span| Row::new(run, span.first, span.node, RowRank::Fault, describe_fault(run, span)));
-        let mut seen = BTreeSet::new();
-        rows.filter(|row| seen.insert(row.text.clone())).collect()
+        Row::of_distinct_faults(run, &faults)
     }
 
     /// Names the server whose message came right before a row, since it may have given the order.
@@ -275,7 +276,7 @@ impl<'a> AnomalyPeriod<'a> {
         let arrived = last.arrived.filter(|event| self.at(*event).abs_diff(row.at) <= TOGETHER)?;
         let mut since = trace.events[arrived..].iter().take_while(|event| event.at <= row.at);
         let was_stopped = since.any(|event| event.kind == EventKind::Node && event.node == row.node);
-        (!was_stopped).then(|| format!("right after a message from {}", trace.called(last.from)))
+        (!was_stopped).then(|| format!("right after a message from {}", trace.name_of(last.from)))
     }
 
     /// Returns the changes of the leader, beginning with the last one before this period if it deposed a suspect.
@@ -295,43 +296,35 @@ impl<'a> AnomalyPeriod<'a> {
 
     fn log_lines(&self, logs: &[LogEntry]) -> Vec<Row> {
         let window =
-            TimeWindow { first_fault: self.at(*self.events.start()), violation: self.at(*self.events.end()) };
+            TimeWindow { start: self.at(*self.events.start()), violation: self.at(*self.events.end()) };
         let logs = &logs[..logs.partition_point(|entry| entry.event <= *self.events.end())];
         let mut lines: Vec<_> =
             key_lines::choose(logs, &[], window).into_iter().map(|index| &logs[index]).collect();
         // Of equal lines only one is chosen, but a loss matters on each suspect.
         for node in &self.suspects {
             let loss = logs.iter().rfind(|entry| {
-                entry.node == *node && self.events.contains(&entry.event) && key_lines::names_loss(entry)
+                entry.node == *node
+                    && self.events.contains(&entry.event)
+                    && key_lines::has_loss_keyword(entry)
             });
             lines.extend(loss.filter(|loss| lines.iter().all(|entry| entry.event != loss.event)));
         }
         lines.order_by_key(|entry| {
-            Reverse((key_lines::names_loss(entry), self.suspects.contains(&entry.node)))
+            Reverse((key_lines::has_loss_keyword(entry), self.suspects.contains(&entry.node)))
         });
-        let row = |entry: &LogEntry| Row {
-            level: entry.level,
-            ..Row::new(
-                self.run,
-                entry.event,
-                entry.node,
-                if key_lines::tells_of_loss(entry) { RowRank::Notable } else { RowRank::Mention },
-                quoted(entry),
-            )
+        let row = |entry: &LogEntry| {
+            let rank = if key_lines::may_report_loss(entry) { RowRank::Notable } else { RowRank::Mention };
+            Row { level: entry.level, ..Row::new(self.run, entry.event, entry.node, rank, quoted(entry)) }
         };
         lines.into_iter().map(row).collect()
     }
 }
 
 /// Explains why the trail shows no messages or no files with the value.
-fn note(
-    dispute: &Dispute,
-    copies: &ValueCopies<'_>,
-    name: &str,
-    profile: Option<StoryKind>,
-) -> Option<String> {
+fn note(dispute: &Dispute, copies: &ValueCopies<'_>, profile: Option<StoryKind>) -> Option<String> {
+    let written_value = dispute.disputed.as_ref().filter(|value| value.write.is_some())?;
     // Only a long, unique value can be recognised among other bytes.
-    if !dispute.disputed.as_ref().filter(|value| value.write.is_some())?.is_distinctive {
+    if !written_value.is_distinctive {
         let setting = match profile? {
             StoryKind::StoryFile => "values = \"distinctive\" in [workload]",
             StoryKind::Linked | StoryKind::Executables => "Workload::distinctive_values()",
@@ -348,6 +341,7 @@ fn note(
         (true, false) => ("message", ""),
         (false, true) => ("file", "kept only in memory, "),
     };
+    let name = copies.name;
     Some(format!(
         "{name} was found in no {place}: it may be {reason}encrypted, compressed or encoded otherwise"
     ))

@@ -7,7 +7,8 @@ use stormglass_checker::Sort;
 
 use super::copies::{ValueCopies, file_name};
 use super::rows::{Row, RowRank};
-use crate::report::html::{EventKind, ParsedRun, SegmentRole};
+use crate::report::html::trace::TraceEvent;
+use crate::report::html::{EventKind, MessageRole, ParsedRun};
 
 /// Returns rows for the possible causes before the event `read`: first a client's last retry, then the events on
 /// `reader`, the server that answered the read, and then those on other servers.
@@ -44,26 +45,27 @@ fn second_arrivals(
         copies.messages.iter().filter(|msg| servers.contains(&msg.to) && msg.from != msg.to).collect();
     arrivals.order_by_key(|msg| msg.arrived);
     let (mut requests, mut transfers) = (Vec::new(), Vec::new());
-    let mut segments = BTreeSet::new();
+    let mut connections = BTreeSet::new();
     let mut counts = BTreeMap::<Option<usize>, usize>::new();
     for message in arrivals {
         let Some(arrived) = message.arrived else { continue };
         let detail = run.trace.detail(message.sent);
         // TCP discards a segment that it already has.
-        let is_first = segments.insert((message.from, message.to, detail.from_port));
-        if !is_first && detail.seq.is_some() && (message.role == SegmentRole::Resent || message.is_copy) {
+        let is_first = connections.insert((message.from, message.to, detail.from_port));
+        if !is_first && detail.seq.is_some() && (message.role == MessageRole::Resent || message.is_copy) {
             continue;
         }
         let is_request = !servers.contains(&message.from);
         // Requests of clients are counted over all servers, and messages between servers for each receiver.
         let count = counts.entry((!is_request).then_some(message.to)).or_default();
         *count += 1;
-        let text = format!("receives {} from {}", copies.name, run.trace.called(message.from));
-        let row = |remark: &str| Row {
-            remarks: vec![
-                if message.is_copy { "the network has duplicated the message" } else { remark }.to_owned(),
-            ],
-            ..Row::new(run, arrived, message.to, RowRank::Notable, text)
+        let text = format!("receives {} from {}", copies.name, run.trace.name_of(message.from));
+        let row = |remark: &str| {
+            let remark = if message.is_copy { "the network has duplicated the message" } else { remark };
+            Row {
+                remarks: vec![remark.to_owned()],
+                ..Row::new(run, arrived, message.to, RowRank::Notable, text)
+            }
         };
         match *count {
             2.. if is_request => requests.push(row("the client has sent it again")),
@@ -75,24 +77,29 @@ fn second_arrivals(
 }
 
 fn second_writes(run: &ParsedRun<'_>, copies: &ValueCopies<'_>) -> Vec<Row> {
-    let mut nodes = BTreeSet::new();
     // A single write may store the value several times, so the first match sets the normal number of copies.
     let usual = copies.files.first().map_or(1, |first| first.copies);
-    let files = copies.files.iter().filter(|found| found.copies > usual && nodes.insert(found.node));
-    let text = |file| format!("writes {} to {} a second time", copies.name, file_name(file));
-    files.map(|found| Row::new(run, found.event, found.node, RowRank::Notable, text(found))).collect()
+    let mut rows: Vec<Row> = Vec::new();
+    for file in copies.files.iter().filter(|file| file.copies > usual) {
+        if rows.iter().all(|row| row.node != file.node) {
+            let text = format!("writes {} to {} a second time", copies.name, file_name(file));
+            rows.push(Row::new(run, file.event, file.node, RowRank::Notable, text));
+        }
+    }
+    rows
 }
 
 /// Returns the last restart of each server that may have loaded the value twice, as from a snapshot and a log.
 fn restarts_with_two_files(run: &ParsedRun<'_>, copies: &ValueCopies<'_>) -> impl Iterator<Item = Row> {
     let mut rows = BTreeMap::new();
-    for (event, it) in run.trace.of_kind(EventKind::Node).filter(|(event, _)| *event < run.past.end) {
-        if run.trace.detail(event).what == "restart"
-            && let [one, other, ..] = copies.files_at(it.node, event).into_values().collect::<Vec<_>>()[..]
+    for (event, &TraceEvent { node, .. }) in run.trace.of_kind(EventKind::Node) {
+        if event < run.past.end
+            && run.trace.detail(event).what == "restart"
+            && let [one, other, ..] = copies.files_at(node, event).into_values().collect::<Vec<_>>()[..]
         {
             let text =
                 format!("restarts with {} in both {} and {}", copies.name, file_name(one), file_name(other));
-            rows.insert(it.node, Row::new(run, event, it.node, RowRank::Notable, text));
+            rows.insert(node, Row::new(run, event, node, RowRank::Notable, text));
         }
     }
     rows.into_values()

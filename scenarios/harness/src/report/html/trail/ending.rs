@@ -11,8 +11,7 @@ use super::rows::{Row, RowRank};
 use super::server::ServerRows;
 use super::{Trail, TrailSubject, is_failure_of_client};
 use crate::outcome::{FailureSignature, RunResult, StoryKind};
-use crate::report::html::steps::describe_fault;
-use crate::report::html::{EventKind, LogEntry, ParsedRun, Span, SpanKind};
+use crate::report::html::{EventKind, LogEntry, ParsedRun, TEST_NODE};
 
 /// The maximum numbers of faults and of stops (crashes, power losses and exits) that are shown.
 const FAULTS: usize = 6;
@@ -29,6 +28,7 @@ const FEW: usize = 6;
 const TOGETHER: u64 = 50_000_000;
 const MAX_JOINED: usize = 240;
 
+/// Builds the table, if it is a server that has failed, by an assertion, a signal, a sanitizer's report or an exit.
 pub(in crate::report) fn ending_trail(
     run: &ParsedRun<'_>,
     logs: &[LogEntry],
@@ -43,8 +43,7 @@ pub(in crate::report) fn ending_trail(
         _ => false,
     };
     let failed = run.past.node;
-    // Only the failure of a server gets this table. Node 0 is the test itself.
-    if !is_of_program || failed == 0 || outcome.profile == StoryKind::Command {
+    if !is_of_program || failed == TEST_NODE || outcome.profile == StoryKind::Command {
         return None;
     }
     let mut nodes = servers(run);
@@ -53,14 +52,14 @@ pub(in crate::report) fn ending_trail(
     let mut rows = faults(run, &nodes);
     rows.extend(small_faults(run));
     let mut stops: Vec<_> = servers.iter().flat_map(ServerRows::stops).collect();
-    stops.order_by_key(|stop| (Reverse(stop.weight), Reverse(stop.event)));
+    stops.order_by_key(|stop| (Reverse(stop.signs), Reverse(stop.event)));
     rows.extend(stops.into_iter().take(STOPS).flat_map(|stop| stop.rows));
     for server in &servers {
-        rows.extend(
-            server.last_lines(run.past.end, if server.node == failed { OWN_LINES } else { OTHER_LINES }),
-        );
         if server.node == failed {
+            rows.extend(server.last_lines(run.past.end, OWN_LINES));
             rows.extend(server.steps_before_failure());
+        } else {
+            rows.extend(server.last_lines(run.past.end, OTHER_LINES));
         }
     }
     rows.order_by_key(|row| row.event);
@@ -70,63 +69,54 @@ pub(in crate::report) fn ending_trail(
     rows.push(Row::new(run, run.past.end, failed, RowRank::Contradiction, format!("fails{place}")));
     Some(Trail {
         subject: TrailSubject::Ending,
-        title: Some(format!("What led to the failure on {}", run.trace.called(failed))),
-        rows: joined(rows),
+        title: Some(format!("What led to the failure on {}", run.trace.name_of(failed))),
+        rows: join_steps(rows),
         ..Trail::default()
     })
 }
 
 /// Returns the latest faults. Those of clients and of clocks come only if there is room.
 fn faults(run: &ParsedRun<'_>, servers: &BTreeSet<usize>) -> Vec<Row> {
-    let kind = |span: &Span| run.trace.events[span.first].kind;
-    let earlier = run.spans.iter().rev().filter(|span| span.first <= run.past.end);
-    let mut faults: Vec<_> = earlier.filter(|span| span.what == SpanKind::Fault).collect();
+    let mut faults: Vec<_> = run.faults().rev().collect();
     faults.order_by_key(|span| {
-        (!servers.contains(&span.node), kind(span) == EventKind::Clock, kind(span) == EventKind::Disk)
+        let kind = run.trace.events[span.first].kind;
+        (!servers.contains(&span.node), kind == EventKind::Clock, kind == EventKind::Disk)
     });
-    let mut seen = BTreeSet::new();
-    let rows = faults
-        .into_iter()
-        .map(|span| Row::new(run, span.first, span.node, RowRank::Fault, describe_fault(run, span)));
-    rows.filter(|row| seen.insert(row.text.clone())).take(FAULTS).collect()
+    Row::of_distinct_faults(run, &faults).into_iter().take(FAULTS).collect()
 }
 
 /// Returns rows for randomly lost messages and for a shrunk run's preemptions, each only if there are at most `FEW`.
-fn small_faults(run: &ParsedRun<'_>) -> impl Iterator<Item = Row> {
+fn small_faults(run: &ParsedRun<'_>) -> Vec<Row> {
     let trace = run.trace;
-    let losses = run.messages.all.iter().filter(|msg| msg.is_accident()).map(|lost| {
-        Row::new(
-            run,
-            lost.sent,
-            lost.from,
-            RowRank::Notable,
-            format!("a message to {} is lost", trace.called(lost.to)),
-        )
-    });
-    let preemptions = trace.of_kind(EventKind::Thread).map(|(event, switch)| {
-        Row::new(run, event, switch.node, RowRank::Notable, trace.detail(event).message.into_owned())
-    });
-    let end = run.past.end;
-    let preemptions = if run.is_reduced { preemptions.take(FEW + 1).collect() } else { Vec::new() };
-    let groups = [losses.take(FEW + 1).collect(), preemptions];
-    groups.into_iter().filter(|rows| rows.len() <= FEW).flatten().filter(move |row| row.event <= end)
+    let mut rows = Vec::new();
+    let losses: Vec<_> = run.messages.all.iter().filter(|msg| msg.is_lost_at_random()).collect();
+    if losses.len() <= FEW {
+        for lost in losses {
+            let text = format!("a message to {} is lost", trace.name_of(lost.to));
+            rows.push(Row::new(run, lost.sent, lost.from, RowRank::Notable, text));
+        }
+    }
+    if run.is_shrunk && trace.of_kind(EventKind::Thread).count() <= FEW {
+        for (index, event) in trace.of_kind(EventKind::Thread) {
+            rows.push(Row::new(run, index, event.node, RowRank::Notable, trace.detail(index).message.into()));
+        }
+    }
+    rows.retain(|row| row.event <= run.past.end);
+    rows
 }
 
 /// Describes the stack of the failing thread, the innermost function first.
 fn stack(run: &ParsedRun<'_>) -> Option<String> {
     let ParsedRun { trace, past, .. } = run;
-    let is_recent = |event: &usize| trace.events[*event].at + TOGETHER >= trace.events[past.end].at;
-    let own = |kind| {
-        trace
-            .of_kind(kind)
-            .filter(|(_, event)| event.node == past.node)
-            .map(|(event, _)| event)
-            .filter(is_recent)
+    let recent_events = |kind| {
+        let own = trace.of_kind(kind).filter(|(_, event)| event.node == past.node);
+        own.filter(|(_, event)| event.at + TOGETHER >= trace.at(past.end)).map(|(index, _)| index)
     };
-    let stacks: Vec<_> = own(EventKind::Stack).filter(|event| *event < past.end).collect();
+    let stacks: Vec<_> = recent_events(EventKind::Stack).filter(|event| *event < past.end).collect();
     let last = *stacks.last()?;
     // A step runs one thread, so its system calls tell which of several stacks is meant.
-    let call = own(EventKind::Syscall).find(|call| trace.events[*call].cause == trace.events[last].cause);
+    let call =
+        recent_events(EventKind::Syscall).find(|call| trace.events[*call].cause == trace.events[last].cause);
     let running = call.and_then(|call| trace.detail(call).thread).map(|id| id.to_string());
     let mut texts = stacks.iter().rev().map(|event| trace.detail(*event).value);
     // The first line of a stack is the id of its thread.
@@ -135,18 +125,18 @@ fn stack(run: &ParsedRun<'_>) -> Option<String> {
 }
 
 /// Joins the steps of a server that no other row separates.
-fn joined(all: Vec<Row>) -> Vec<Row> {
+fn join_steps(all: Vec<Row>) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     for next in all {
-        let continues = |row: &&mut Row| {
-            [row.rank, next.rank] == [RowRank::Step; 2]
-                && row.node == next.node
-                && next.at.abs_diff(row.at) <= TOGETHER
-                && row.text.len() + next.text.len() <= MAX_JOINED
-        };
-        match rows.last_mut().filter(continues) {
-            Some(row) => row.text.push_str(&format!("; {}", next.text)),
-            None => rows.push(Row { is_shown: true, ..next }),
+        if let Some(row) = rows.last_mut()
+            && [row.rank, next.rank] == [RowRank::Step; 2]
+            && row.node == next.node
+            && next.at.abs_diff(row.at) <= TOGETHER
+            && row.text.len() + next.text.len() <= MAX_JOINED
+        {
+            row.text += &format!("; {}", next.text);
+        } else {
+            rows.push(Row { is_shown: true, ..next });
         }
     }
     rows

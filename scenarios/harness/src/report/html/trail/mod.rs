@@ -19,13 +19,12 @@ mod values;
 use serde::Serialize;
 use stormglass_checker::Sort;
 
-use self::actions::{MessageTransfer, NodeOutput, actions};
+use self::actions::{NodeOutput, node_outputs};
 pub(super) use self::disputed::disputed_trail;
 pub(super) use self::ending::ending_trail;
 pub(super) use self::operations::answering_server;
-pub(super) use self::rows::Row;
-use self::rows::rows;
-use super::{LogEntry, ParsedRun, SegmentRole};
+use self::rows::{Row, rows};
+use super::{LogEntry, MessageRole, ParsedRun};
 use crate::outcome::{FailureSignature, Verdict};
 
 /// The maximum number of values to search for in logs and messages.
@@ -36,8 +35,7 @@ const MAX_TRAILS: usize = 10;
 /// A word that is mentioned more often than this is too common to be an identifier.
 const MAX_MENTIONS: usize = 500;
 
-/// If a failed client has no error message that names a value, values are taken from this many of
-/// its last log entries.
+/// If a failed client's error names no value, values are taken from this many of its last log entries.
 const LAST_LINES: usize = 3;
 
 /// What a trail is about.
@@ -58,8 +56,7 @@ pub(super) enum TrailSubject {
 #[derive(Default, Serialize)]
 pub(super) struct Trail {
     pub(super) subject: TrailSubject,
-    /// The value being followed. If the failure names no value, this is `None` and the trail shows
-    /// only the last faults.
+    /// The value being followed. If the failure names none, the trail shows only the last faults.
     pub(super) value: Option<String>,
     pub(super) rows: Vec<Row>,
     /// The heading, unless the subject is a named value.
@@ -70,21 +67,22 @@ pub(super) struct Trail {
     pub(super) note: Option<String>,
 }
 
-/// Returns a trail for each value in the failure messages that can be traced through the run, the
-/// most promising one first.
+/// Returns a trail for each value in the failure messages that the run mentions, the most promising one first.
 pub(super) fn trails(run: &ParsedRun<'_>, logs: &[LogEntry], identities: &[FailureSignature]) -> Vec<Trail> {
     let candidates = candidates(run, logs, identities);
     let is_of_client = is_failure_of_client(run, identities);
     if candidates.is_empty() && !is_of_client {
         return Vec::new();
     }
-    let actions = actions(run, logs);
-    let found = candidates.into_iter().filter_map(|value| follow(run, &actions, value));
+    let outputs = node_outputs(run, logs);
+    let found = candidates.into_iter().filter_map(|value| follow(run, &outputs, value));
     let mut trails: Vec<_> = found.take(MAX_TRAILS).collect();
     if trails.is_empty() && is_of_client {
         // No value could be followed, so show only the last faults and the steps before them.
-        let rows = rows(run, &actions, &[], &suspects::latest(run), None);
-        trails.extend((!rows.is_empty()).then_some(Trail { rows, ..Trail::default() }));
+        let rows = rows(run, &outputs, &[], &suspects::latest(run), None);
+        if !rows.is_empty() {
+            trails.push(Trail { rows, ..Trail::default() });
+        }
     }
     trails
 }
@@ -92,15 +90,12 @@ pub(super) fn trails(run: &ParsedRun<'_>, logs: &[LogEntry], identities: &[Failu
 /// Returns whether the failure was reported by a client: a test runner, or a program that has not
 /// answered any request from another node.
 pub(super) fn is_failure_of_client(run: &ParsedRun<'_>, identities: &[FailureSignature]) -> bool {
-    let serves = || {
-        run.messages
-            .all
-            .iter()
-            .any(|msg| msg.from == run.past.node && msg.is_answer && msg.role == SegmentRole::Data)
-    };
+    let mut answers = run.messages.all.iter().filter(|msg| msg.is_answer && msg.role == MessageRole::Data);
     match identities.first() {
         Some(FailureSignature::Test { .. }) => true,
-        Some(FailureSignature::Exit { .. } | FailureSignature::Assertion { .. }) => !serves(),
+        Some(FailureSignature::Exit { .. } | FailureSignature::Assertion { .. }) => {
+            !answers.any(|msg| msg.from == run.past.node)
+        }
         _ => false,
     }
 }
@@ -138,46 +133,45 @@ fn candidates<'a>(
         FailureSignature::Anomaly { .. }
         | FailureSignature::History { .. }
         | FailureSignature::Check { verdict: Verdict::Safety, .. } => {
-            values::words(witness).filter(|word| word.len() > 4 && values::is_id(word)).collect()
+            values::words(witness).into_iter().filter(|word| word.len() > 4 && values::is_id(word)).collect()
         }
         _ => Vec::new(),
     };
     let lists: Vec<Vec<&str>> = identities.iter().map(of_identity).collect();
     let mut all = Vec::new();
-    for value in (0..MAX_CANDIDATES).flat_map(|rank| lists.iter().filter_map(move |list| list.get(rank))) {
-        if all.len() < MAX_CANDIDATES && !all.contains(value) && run.trace.node(value).is_none() {
-            all.push(*value);
+    for rank in 0..MAX_CANDIDATES {
+        for value in lists.iter().filter_map(|list| list.get(rank)) {
+            if !all.contains(value) && run.trace.node(value).is_none() {
+                all.push(*value);
+            }
         }
     }
+    all.truncate(MAX_CANDIDATES);
     all
 }
 
-/// Builds the trail of `value`. Returns `None` if it is mentioned too often, or nowhere except in
-/// the failing program's own log.
-fn follow(run: &ParsedRun<'_>, actions: &[NodeOutput], value: &str) -> Option<Trail> {
+/// Builds the trail of `value`, unless it is mentioned too often, or only in the failing program's own log.
+fn follow(run: &ParsedRun<'_>, outputs: &[NodeOutput], value: &str) -> Option<Trail> {
     let failed = run.past.node;
     let mut mentions: Vec<_> =
-        actions.iter().filter(|action| values::find(&action.text, value).is_some()).collect();
-    mentions.order_by_key(|action| action.event);
-    // Drop the failing program's final log entries, which report the failure and so repeat the
-    // headline.
+        outputs.iter().filter(|output| values::find(&output.text, value).is_some()).collect();
+    mentions.order_by_key(|output| output.event);
+    // Drop the failing program's final log entries, which report the failure and so repeat the headline.
     while mentions.pop_if(|last| last.node == failed && last.transfer.is_none()).is_some() {}
     if !(1..=MAX_MENTIONS).contains(&mentions.len()) {
         return None;
     }
-    // Ignore the final reads when choosing which faults to suspect: they reveal that the value is
-    // wrong, but not when it went wrong.
-    let is_read = |action: &&&NodeOutput| {
-        let is_listing = |transfer: MessageTransfer| {
-            transfer.request.is_some() && values::has_sibling(&action.text, value)
-        };
-        action.transfer.is_some_and(|transfer| transfer.to == failed || is_listing(transfer))
+    // Ignore the final reads when choosing which faults to suspect: they reveal that the value is wrong, but not when it
+    // went wrong. A read is a message to the failing client, or an answer that lists similar values too.
+    let is_read = |output: &NodeOutput| {
+        let Some(transfer) = output.transfer else { return false };
+        transfer.to == failed || transfer.request.is_some() && values::has_sibling(&output.text, value)
     };
-    let work = &mentions[..mentions.len() - mentions.iter().rev().take_while(is_read).count()];
-    let suspects = suspects::of_value(run, actions, work, value);
+    let final_reads = mentions.iter().rev().take_while(|output| is_read(output)).count();
+    let suspects = suspects::of_value(run, outputs, &mentions[..mentions.len() - final_reads], value);
     Some(Trail {
         value: Some(value.to_owned()),
-        rows: rows(run, actions, &mentions, &suspects, Some(value)),
+        rows: rows(run, outputs, &mentions, &suspects, Some(value)),
         ..Trail::default()
     })
 }

@@ -7,7 +7,7 @@ use super::rows::{Row, RowRank};
 use crate::history::dispute::ReadEvidence;
 use crate::report::html::explained::LocatedDispute;
 use crate::report::html::words::{cut, list, time};
-use crate::report::html::{EventKind, ParsedRun, SegmentRole, Span, SpanEnd, SpanKind, TracedMessage};
+use crate::report::html::{EventKind, MessageRole, ParsedRun, Span, SpanEnd, TEST_NODE, TracedMessage};
 use crate::report::with_aliases;
 
 /// The maximum number of a contradiction's operations that get a row.
@@ -23,7 +23,7 @@ pub(super) struct DisputedOp<'a> {
     /// Whether it writes the disputed value.
     pub(super) is_write: bool,
     /// Whether it reads the key of the disputed value.
-    pub(super) is_reading: bool,
+    pub(super) is_read: bool,
     /// Whether it is the first read with a wrong result.
     pub(super) is_first_wrong: bool,
     pub(super) row: Row,
@@ -31,76 +31,74 @@ pub(super) struct DisputedOp<'a> {
 
 /// Returns the nodes that are not only clients.
 pub(super) fn servers(run: &ParsedRun<'_>) -> BTreeSet<usize> {
-    // Node 0 is the test itself.
-    let mut servers: BTreeSet<_> = (1..run.trace.nodes.len()).collect();
-    for (_, event) in run.trace.of_kind(EventKind::Client) {
-        _ = servers.remove(&event.node);
-    }
-    let answers = run.messages.all.iter().filter(|msg| msg.is_answer && msg.role == SegmentRole::Data);
+    let clients = run.trace.client_nodes();
+    let mut servers: BTreeSet<_> =
+        (TEST_NODE + 1..run.trace.nodes.len()).filter(|node| !clients.contains(node)).collect();
+    let answers = run.messages.all.iter().filter(|msg| msg.is_answer && msg.role == MessageRole::Data);
     servers.extend(answers.map(|msg| msg.from));
     servers
 }
 
-/// Returns the write and the reads of the disputed value, which is called `name`, and the operations that the check
-/// names.
+/// Returns the write and the reads of the disputed value, and the operations that the check names. The remarks of each
+/// row say who answered it and, for the write and the first wrong read, where the value was at that time.
 pub(super) fn operations<'a>(
     run: &'a ParsedRun<'_>,
-    explained: &LocatedDispute,
+    dispute: &LocatedDispute,
     copies: &ValueCopies<'_>,
-    name: &str,
 ) -> Vec<DisputedOp<'a>> {
-    let disputed = explained.dispute.disputed.as_ref();
-    let span_of = |op: usize| explained.spans.get(&op).copied();
-    let write = disputed.and_then(|value| span_of(value.write?));
-    let readings = disputed.map_or(&[][..], |value| &value.reads);
-    let mut chosen: BTreeSet<_> = explained.contradiction.iter().rev().take(MAX_NAMED).copied().collect();
-    let is_extra = |reading: &&ReadEvidence| {
-        reading.is_first_wrong || !explained.dispute.named.operations.contains(&reading.operation)
-    };
-    chosen.extend(readings.iter().filter(is_extra).filter_map(|reading| span_of(reading.operation)));
-    chosen.extend(write.into_iter().chain([explained.culprit]));
+    let value = dispute.evidence.disputed.as_ref();
+    let span_of = |op: usize| dispute.span_of.get(&op).copied();
+    let write = value.and_then(|value| span_of(value.write?));
+    let reads = value.map_or(&[][..], |value| &value.reads);
+    let mut chosen: BTreeSet<_> = dispute.contradiction.iter().rev().take(MAX_NAMED).copied().collect();
+    chosen.extend(write.into_iter().chain([dispute.culprit]));
+    for read in reads {
+        if read.is_first_wrong || !dispute.evidence.named.operations.contains(&read.operation) {
+            chosen.extend(span_of(read.operation));
+        }
+    }
     let servers = servers(run);
     let operation = |index: usize| {
-        let (span, is_write) = (&run.spans[index], write == Some(index));
-        let own = readings.iter().filter(|reading| span_of(reading.operation) == Some(index));
-        let reading = if is_write { None } else { own.max_by_key(|reading| reading.is_first_wrong) };
-        let is_first_wrong = reading.is_some_and(|reading| reading.is_first_wrong);
-        let text = match reading {
-            Some(reading) => describe(reading, disputed.and_then(|value| value.key.as_deref()), name),
+        let span = &run.spans[index];
+        let is_write = write == Some(index);
+        let own_reads = reads.iter().filter(|read| span_of(read.operation) == Some(index));
+        let read = if is_write { None } else { own_reads.max_by_key(|read| read.is_first_wrong) };
+        let is_first_wrong = read.is_some_and(|read| read.is_first_wrong);
+        let text = match read {
+            Some(read) => describe_read(read, value.and_then(|value| value.key.as_deref()), copies.name),
             None => cut(&span.text, 110),
         };
-        let reply = reply(run, span, servers.contains(&span.node));
-        let server = reply.map(|msg| msg.from).or_else(|| noted_server(run, span));
-        let end = span.known_end().unwrap_or(span.first);
-        let rank = if is_first_wrong || explained.contradiction.contains(&index) {
-            RowRank::Contradiction
-        } else {
-            RowRank::Operation
-        };
-        let mut row = Row::new(run, end, span.node, rank, explained.label(index) + &text);
-        let decided = reply.map_or(end, |reply| reply.sent);
-        let by =
-            server.map(|server| format!(" by {}{}", run.trace.called(server), role(run, server, decided)));
-        row.remarks.push(outcome(run, span, is_write) + &by.unwrap_or_default());
-        row.remarks.extend(if is_write || is_first_wrong {
-            reply.and_then(|message| consulted(run, span, message, &servers))
-        } else {
-            None
+        let is_contradictory = is_first_wrong || dispute.contradiction.contains(&index);
+        let rank = if is_contradictory { RowRank::Contradiction } else { RowRank::Operation };
+        let mut row = Row::new(run, span.listed_at(), span.node, rank, dispute.label(index) + &text);
+
+        let reply = reply(run, span, &servers);
+        let server = answering_server(run, span);
+        let decision_event = reply.map_or(row.event, |reply| reply.sent);
+        let by = server.map(|server| {
+            format!(" by {}{}", run.trace.name_of(server), describe_role(run, server, decision_event))
         });
-        if is_write && span.answer != SpanEnd::Unknown {
-            row.remarks.extend(copies.census(decided, &servers));
-        } else if is_first_wrong {
-            row.remarks.extend(server.and_then(|server| copies.state_of(server, decided)));
+        row.remarks.push(describe_outcome(run, span, is_write) + &by.unwrap_or_default());
+        if let Some(reply) = reply
+            && (is_write || is_first_wrong)
+        {
+            row.remarks.extend(describe_peers_heard(run, span, reply, &servers));
         }
-        DisputedOp { span, server, is_write, is_reading: reading.is_some(), is_first_wrong, row }
+        if is_write && span.outcome != SpanEnd::Unknown {
+            row.remarks.extend(copies.describe_durability(decision_event, &servers));
+        } else if is_first_wrong {
+            row.remarks.extend(server.and_then(|server| copies.state_of(server, decision_event)));
+        }
+        DisputedOp { span, server, is_write, is_read: read.is_some(), is_first_wrong, row }
     };
     chosen.into_iter().map(operation).collect()
 }
 
-fn describe(reading: &ReadEvidence, key: Option<&str>, name: &str) -> String {
+/// Describes what a read returned, and how often it has the value that is called `name`.
+fn describe_read(read: &ReadEvidence, key: Option<&str>, name: &str) -> String {
     let key = key.map(|key| format!(" {}", cut(key, 40))).unwrap_or_default();
-    let excerpt = with_aliases(&reading.excerpt);
-    let remark = match reading.occurrences {
+    let excerpt = with_aliases(&read.excerpt);
+    let remark = match read.occurrences {
         _ if excerpt == name => String::new(),
         0 => format!(", without {name}"),
         1 => format!(", with {name}"),
@@ -111,14 +109,12 @@ fn describe(reading: &ReadEvidence, key: Option<&str>, name: &str) -> String {
 
 /// Returns the server that has answered an operation, if that is certain.
 pub(in crate::report) fn answering_server(run: &ParsedRun<'_>, span: &Span) -> Option<usize> {
-    reply(run, span, servers(run).contains(&span.node))
-        .map(|msg| msg.from)
-        .or_else(|| noted_server(run, span))
+    reply(run, span, &servers(run)).map(|msg| msg.from).or_else(|| noted_server(run, span))
 }
 
 /// Returns the server that the client itself has noted. An embedded library answers without a message.
 fn noted_server(ParsedRun { trace, .. }: &ParsedRun<'_>, span: &Span) -> Option<usize> {
-    if span.answer != SpanEnd::Returned {
+    if span.outcome != SpanEnd::Returned {
         return None;
     }
     let end = span.last?;
@@ -129,14 +125,14 @@ fn noted_server(ParsedRun { trace, .. }: &ParsedRun<'_>, span: &Span) -> Option<
 }
 
 /// Returns the message that completed an operation, unless other traffic of the client's node makes that uncertain.
-fn reply<'a>(run: &'a ParsedRun<'_>, span: &Span, is_on_server: bool) -> Option<&'a TracedMessage> {
+fn reply<'a>(run: &'a ParsedRun<'_>, span: &Span, servers: &BTreeSet<usize>) -> Option<&'a TracedMessage> {
     let during = span.first..span.known_end()?;
     let arrivals = run.messages.all.iter().filter(|msg| {
         msg.to == span.node && has_content(msg) && msg.arrived.is_some_and(|at| during.contains(&at))
     });
     let last = arrivals.clone().max_by_key(|msg| msg.arrived)?;
     let overlaps = |other: &&Span| {
-        other.what == SpanKind::Operation
+        other.is_operation()
             && other.node == span.node
             && other.first < during.end
             && other.last > Some(during.start)
@@ -144,7 +140,7 @@ fn reply<'a>(run: &'a ParsedRun<'_>, span: &Span, is_on_server: bool) -> Option<
     let is_alone = run.spans.iter().filter(overlaps).count() == 1;
     // A client on a server's node must be answered by that node. Other clients need a single open operation or a single
     // sender.
-    let is_certain = if is_on_server {
+    let is_certain = if servers.contains(&span.node) {
         last.from == span.node
     } else {
         is_alone || arrivals.clone().all(|msg| msg.from == last.from)
@@ -159,12 +155,12 @@ fn original<'a>(run: &'a ParsedRun<'_>, message: &'a TracedMessage) -> &'a Trace
         (detail.to_port, detail.seq)
     };
     let is_same = |other: &&TracedMessage| {
-        other.role == SegmentRole::Data
+        other.role == MessageRole::Data
             && (other.from, other.to) == (message.from, message.to)
             && other.sent < message.sent
             && segment(other) == segment(message)
     };
-    if message.role == SegmentRole::Resent {
+    if message.role == MessageRole::Resent {
         run.messages.all.iter().rfind(is_same).unwrap_or(message)
     } else {
         message
@@ -172,7 +168,7 @@ fn original<'a>(run: &'a ParsedRun<'_>, message: &'a TracedMessage) -> &'a Trace
 }
 
 /// Says which servers the sender of a reply heard from after the request had arrived.
-fn consulted(
+fn describe_peers_heard(
     run: &ParsedRun<'_>,
     span: &Span,
     reply: &TracedMessage,
@@ -186,44 +182,40 @@ fn consulted(
     let request = arrivals.clone().filter(|msg| msg.from == span.node).filter_map(|msg| msg.arrived).min()?;
     let peers = arrivals
         .filter(|msg| msg.from != msg.to && servers.contains(&msg.from) && msg.arrived > Some(request));
-    let peers: Vec<_> = peers.map(|msg| run.trace.called(msg.from)).collect();
+    let peers: Vec<_> = peers.map(|msg| run.trace.name_of(msg.from)).collect();
     let peers = if peers.is_empty() { "no other server".to_owned() } else { list(&peers) };
     (servers.len() > 1).then(|| format!("since the request it had heard from {peers}"))
 }
 
 pub(super) fn has_content(message: &TracedMessage) -> bool {
-    matches!(message.role, SegmentRole::Call | SegmentRole::Data | SegmentRole::Resent)
+    matches!(message.role, MessageRole::Call | MessageRole::Data | MessageRole::Resent)
 }
 
-fn outcome(run: &ParsedRun<'_>, span: &Span, is_write: bool) -> String {
-    let mut text = match span.answer {
+fn describe_outcome(run: &ParsedRun<'_>, span: &Span, is_write: bool) -> String {
+    let text = match span.outcome {
         SpanEnd::Unknown => return "called now; its outcome is unknown".to_owned(),
         SpanEnd::Failed => "reported as failed",
         SpanEnd::Returned if is_write => "acknowledged",
         SpanEnd::Returned => "answered",
-    }
-    .to_owned();
-    let at = |event: usize| run.trace.events[event].at;
-    let took = at(span.last.unwrap_or(span.first)).saturating_sub(at(span.first));
-    text.extend((took >= SLOW).then(|| format!(" after {}", time(took))));
-    text
+    };
+    let took = run.trace.at(span.last.unwrap_or(span.first)).saturating_sub(run.trace.at(span.first));
+    if took >= SLOW { format!("{text} after {}", time(took)) } else { text.to_owned() }
 }
 
 /// Says how a server relates to the latest known leader at an event.
-fn role(run: &ParsedRun<'_>, server: usize, event: usize) -> &'static str {
+fn describe_role(run: &ParsedRun<'_>, server: usize, event: usize) -> &'static str {
     // Numbered servers whose names differ otherwise, such as `a1` and `b1`, belong to groups with their own leaders.
     let group = |node| {
-        let name = run.trace.called(node).to_string();
-        Some(name.strip_suffix(char::is_numeric)?.trim_end_matches(char::is_numeric).to_owned())
+        Some(run.trace.name_of(node).strip_suffix(char::is_numeric)?.trim_end_matches(char::is_numeric))
     };
-    let leaders = run.spans.iter().rev().filter(|span| span.is_leader && span.first < event);
-    let mut leaders = leaders.filter(|span| group(span.node).zip(group(server)).is_none_or(|(a, b)| a == b));
+    let is_of_group = |node| group(node).is_none() || group(server).is_none() || group(node) == group(server);
+    let mut leaders =
+        run.spans.iter().rev().filter(|span| span.is_leader && span.first < event && is_of_group(span.node));
     let Some(latest) = leaders.next() else { return "" };
+    let previous = leaders.map(|span| span.node).find(|node| *node != latest.node);
     if latest.node == server && latest.last.is_none_or(|last| last > event) {
         ", the latest leader"
-    } else if latest.node == server
-        || leaders.find(|span| span.node != latest.node).is_some_and(|span| span.node == server)
-    {
+    } else if latest.node == server || previous == Some(server) {
         ", the previous leader"
     } else {
         ""

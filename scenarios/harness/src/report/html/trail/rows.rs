@@ -9,9 +9,9 @@ use stormglass_checker::Sort;
 use super::actions::NodeOutput;
 use super::suspects::SuspectedFault;
 use super::values::find;
-use crate::report::html::ParsedRun;
 use crate::report::html::steps::describe_fault;
 use crate::report::html::words::{cut, time};
+use crate::report::html::{ParsedRun, Span};
 use crate::support::LogLevel;
 
 /// The maximum number of rows that are visible when the report opens; about one screenful.
@@ -22,8 +22,7 @@ const MAX_TEXT: usize = 400;
 /// If more than this many characters precede the traced value in a row, they are abbreviated.
 const MAX_LEAD: usize = 80;
 
-/// The minimum text length, in bytes, for an action to be shown as a node's last step before a
-/// fault. This skips uninformative messages such as handshake replies.
+/// A node's last step before a fault needs this many bytes of text, which skips messages such as handshake replies.
 const MIN_STEP: usize = 4;
 
 /// An error that a node logs within this many nanoseconds of mentioning a value is attributed to that value.
@@ -70,76 +69,62 @@ pub(super) enum RowRank {
     Contradiction,
 }
 
-/// Builds the rows of a trail in chronological order. `mentions` must be in that order too.
+/// Builds the rows of a value's trail in chronological order: its `mentions`, which must be in that order too, the errors
+/// that followed them, and each suspected fault with the last step before it.
 pub(super) fn rows(
     run: &ParsedRun<'_>,
-    actions: &[NodeOutput],
+    outputs: &[NodeOutput],
     mentions: &[&NodeOutput],
     suspects: &[SuspectedFault<'_>],
     value: Option<&str>,
 ) -> Vec<Row> {
-    let at = |event: usize| run.trace.events[event].at;
+    let trace = run.trace;
+    let row_of = |output| Row::of_output(run, output, value);
     let mut rows = BTreeMap::new();
-    for (index, mention) in mentions.iter().enumerate() {
-        let mut row = Row::of(run, mention, value);
-        let is_same = |other: &&&NodeOutput| {
-            other.node == mention.node
-                && other.text == mention.text
-                && other.transfer.map(|transfer| transfer.to) == row.to
-        };
-        let earlier = mentions[..index].iter().filter(is_same).count();
-        let total = mentions.iter().filter(is_same).count();
-        let request = mention.transfer.and_then(|transfer| transfer.request);
+    for (index, &mention) in mentions.iter().enumerate() {
+        let request = mention.transfer.and_then(|transfer| transfer.request).map(|index| &outputs[index]);
         let is_echo =
-            request.zip(value).is_some_and(|(action, value)| find(&actions[action].text, value).is_some());
-        // A message that is sent twice may be a retry, and is notable. Further copies and repeated log lines are not.
-        row.rank = match earlier {
-            _ if index == 0 || index + 1 == mentions.len() => RowRank::Notable,
-            2.. => RowRank::Repetition,
-            _ if !row.remarks.is_empty() => RowRank::Notable,
-            _ if is_echo => RowRank::Echo,
-            _ if total > 1 && row.to.is_some() => RowRank::Notable,
-            1 => RowRank::Repetition,
-            0 => RowRank::Mention,
-        };
-        row.remarks.extend((total > 1).then(|| format!("{} of {total} times", earlier + 1)));
-        rows.insert(mention.event, row);
-        // If this is a reply, also show its request if that has a remark. A delayed request, for
-        // example, explains a late reply.
-        let request = request.map(|request| Row::of(run, &actions[request], value));
-        if let Some(request) = request.filter(|request| !request.remarks.is_empty()) {
-            rows.entry(request.event).or_insert(request);
-        }
-    }
-    // Add errors that a node logged just after mentioning the value. They are probably related,
-    // although a stack trace rarely contains the value itself.
-    let mut errors = BTreeSet::new();
-    for error in
-        actions.iter().filter(|action| action.level >= LogLevel::Error && action.node != run.past.node)
-    {
-        let is_near = |event: usize| event < error.event && at(error.event).abs_diff(at(event)) <= ERROR_GAP;
-        if mentions.iter().any(|mention| mention.node == error.node && is_near(mention.event))
-            && errors.insert(&error.text)
+            request.is_some_and(|request| value.and_then(|value| find(&request.text, value)).is_some());
+        rows.insert(mention.event, rank_mention(row_of(mention), mentions, index, is_echo));
+        // Also show the request of a reply if it has a remark. A delayed request, for example, explains a late reply.
+        if let Some(row) = request.map(row_of)
+            && !row.remarks.is_empty()
         {
-            rows.entry(error.event).or_insert_with(|| Row::of(run, error, value));
+            rows.entry(row.event).or_insert(row);
         }
     }
-    for SuspectedFault { fault, node, .. } in suspects {
-        let before = |action: &&NodeOutput| action.event_on(*node).filter(|event| *event < fault.first);
-        let steps = actions.iter().filter(|action| action.text.len() >= MIN_STEP && before(action).is_some());
-        if let Some(step) = steps.max_by_key(before) {
-            let row = rows.entry(step.event).or_insert_with(|| Row::of(run, step, value));
+    // An error just after a mention is probably related, although a stack trace rarely contains the value itself.
+    let mut seen_errors = BTreeSet::new();
+    for error in
+        outputs.iter().filter(|output| output.level >= LogLevel::Error && output.node != run.past.node)
+    {
+        let follows_mention = mentions.iter().any(|mention| {
+            let gap = trace.at(error.event).abs_diff(trace.at(mention.event));
+            mention.node == error.node && mention.event < error.event && gap <= ERROR_GAP
+        });
+        if follows_mention && seen_errors.insert(&error.text) {
+            rows.entry(error.event).or_insert_with(|| row_of(error));
+        }
+    }
+    for &SuspectedFault { fault, node, .. } in suspects {
+        let event_before_fault =
+            |output: &NodeOutput| output.event_on(node).filter(|event| *event < fault.first);
+        let steps = outputs
+            .iter()
+            .filter(|output| output.text.len() >= MIN_STEP && event_before_fault(output).is_some());
+        if let Some(step) = steps.max_by_key(|output| event_before_fault(output)) {
+            let row = rows.entry(step.event).or_insert_with(|| row_of(step));
             row.rank = RowRank::LastStep;
-            row.remarks.push(format!("last event of {} before the fault", run.trace.called(*node)));
+            row.remarks.push(format!("last event of {} before the fault", trace.name_of(node)));
             row.remarks.dedup();
         }
-        let text = describe_fault(run, fault);
-        let action =
-            NodeOutput { event: fault.first, node: fault.node, text, level: LogLevel::Info, transfer: None };
-        rows.insert(fault.first, Row { rank: RowRank::Fault, ..Row::of(run, &action, None) });
+        let row = Row::of_fault(run, fault);
+        rows.insert(fault.first, Row { text: cut(&row.text, MAX_TEXT), ..row });
     }
+    // Show the highest ranks first, and within a rank the rows nearest to a suspected fault.
     let mut rows: Vec<_> = rows.into_values().collect();
-    let distance = |row: &Row| suspects.iter().map(|suspect| at(suspect.fault.first).abs_diff(row.at)).min();
+    let distance =
+        |row: &Row| suspects.iter().map(|suspect| trace.at(suspect.fault.first).abs_diff(row.at)).min();
     rows.order_by_key(|row| (Reverse(row.rank), distance(row)));
     for row in rows.iter_mut().take(SHOWN) {
         row.is_shown = true;
@@ -148,37 +133,64 @@ pub(super) fn rows(
     rows
 }
 
+/// Ranks the `row` of `mentions[index]`, and adds a remark if other mentions are equal to it.
+fn rank_mention(mut row: Row, mentions: &[&NodeOutput], index: usize, is_echo: bool) -> Row {
+    let is_same = |other: &NodeOutput| {
+        other.node == row.node
+            && other.text == mentions[index].text
+            && other.transfer.map(|transfer| transfer.to) == row.to
+    };
+    let earlier = mentions[..index].iter().filter(|other| is_same(other)).count();
+    let total = mentions.iter().filter(|other| is_same(other)).count();
+    // A message that is sent twice may be a retry, and is notable. Further copies and repeated log lines are not.
+    row.rank = match earlier {
+        _ if index == 0 || index + 1 == mentions.len() => RowRank::Notable,
+        2.. => RowRank::Repetition,
+        _ if !row.remarks.is_empty() => RowRank::Notable,
+        _ if is_echo => RowRank::Echo,
+        _ if total > 1 && row.to.is_some() => RowRank::Notable,
+        1 => RowRank::Repetition,
+        0 => RowRank::Mention,
+    };
+    if total > 1 {
+        row.remarks.push(format!("{} of {total} times", earlier + 1));
+    }
+    row
+}
+
 impl Row {
     pub(super) fn new(run: &ParsedRun<'_>, event: usize, node: usize, rank: RowRank, text: String) -> Row {
-        let at = run.trace.events[event].at;
-        Row {
-            at,
-            event,
-            node,
-            to: None,
-            text,
-            remarks: Vec::new(),
-            is_shown: false,
-            level: LogLevel::Info,
-            rank,
-        }
+        let (at, level) = (run.trace.at(event), LogLevel::Info);
+        Row { at, event, node, to: None, text, remarks: Vec::new(), is_shown: false, level, rank }
     }
 
-    fn of(run: &ParsedRun<'_>, action: &NodeOutput, value: Option<&str>) -> Row {
-        let at = run.trace.events[action.event].at;
-        let fate = action.transfer.and_then(|transfer| match transfer.arrived {
+    pub(super) fn of_fault(run: &ParsedRun<'_>, fault: &Span) -> Row {
+        Row::new(run, fault.first, fault.node, RowRank::Fault, describe_fault(run, fault))
+    }
+
+    /// Returns a row for each fault in the same order, but only the first of those with equal texts.
+    pub(super) fn of_distinct_faults(run: &ParsedRun<'_>, faults: &[&Span]) -> Vec<Row> {
+        let mut rows: Vec<_> = faults.iter().map(|fault| Row::of_fault(run, fault)).collect();
+        let mut seen = BTreeSet::new();
+        rows.retain(|row| seen.insert(row.text.clone()));
+        rows
+    }
+
+    fn of_output(run: &ParsedRun<'_>, output: &NodeOutput, value: Option<&str>) -> Row {
+        let at = run.trace.at(output.event);
+        let fate = output.transfer.and_then(|transfer| match transfer.arrived {
             None => Some("never arrived".to_owned()),
             Some(_) if transfer.is_rejected => Some("the receiver had closed the connection".to_owned()),
             Some(event) => {
-                let delay = run.trace.events[event].at.saturating_sub(at);
+                let delay = run.trace.at(event).saturating_sub(at);
                 (delay >= LATE).then(|| format!("arrived {} later", time(delay)))
             }
         });
         Row {
-            to: action.transfer.map(|transfer| transfer.to),
+            to: output.transfer.map(|transfer| transfer.to),
             remarks: fate.into_iter().collect(),
-            level: action.level,
-            ..Row::new(run, action.event, action.node, RowRank::Mention, excerpt(&action.text, value))
+            level: output.level,
+            ..Row::new(run, output.event, output.node, RowRank::Mention, excerpt(&output.text, value))
         }
     }
 }

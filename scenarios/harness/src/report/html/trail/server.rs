@@ -9,12 +9,11 @@ use stormglass_checker::Sort;
 use super::operations::answering_server;
 use super::rows::{Row, RowRank};
 use crate::report::html::files::{FileActivity, FileEffect, FileOperation};
-use crate::report::html::key_lines::tells_of_loss;
-use crate::report::html::steps::describe_fault;
-use crate::report::html::steps::disks::operation;
+use crate::report::html::key_lines::may_report_loss;
+use crate::report::html::steps::disks::describe_disk_operation;
 use crate::report::html::words::{cut, time, without_hex};
 use crate::report::html::{
-    EventKind, LogEntry, OutageKind, ParsedRun, SegmentRole, Span, SpanEnd, SpanKind, TracedMessage,
+    EventKind, LogEntry, MessageRole, OutageKind, ParsedRun, Span, SpanEnd, SpanKind, TracedMessage,
 };
 
 /// The most disk operations that are shown in a row.
@@ -24,6 +23,9 @@ const OPERATIONS: usize = 7;
 const LOSSES: usize = 2;
 const FIRST_LINES: usize = 2;
 
+/// The number of log lines after a restart that are searched for a complaint about lost data.
+const RECOVERY_LINES: usize = 20;
+
 /// The number of a server's latest stops that are examined.
 const MAX_STOPS: usize = 12;
 /// The number of latest operations, of all clients, that are searched for one that this server answered.
@@ -31,10 +33,13 @@ const LAST_ANSWERS: usize = 12;
 
 /// Steps within this many nanoseconds are taken for one piece of work.
 const WORK: u64 = 30_000_000;
+/// A stop within this many nanoseconds of a change to a file has probably interrupted the work.
+const INTERRUPTED: u64 = 3_000_000;
 
 /// The working directory of the nodes of a story file, which rows leave out.
 const FOLDER: &str = " /story/";
 
+/// What one server did up to the failure. A *life* is the range of events from one of its starts to the next stop.
 pub(super) struct ServerRows<'a> {
     run: &'a ParsedRun<'a>,
     pub(super) node: usize,
@@ -48,7 +53,7 @@ pub(super) struct ServerRows<'a> {
 pub(super) struct ServerStop {
     pub(super) event: usize,
     /// The number of signs that this stop is related to the failure, such as lost data or an interrupted write.
-    pub(super) weight: usize,
+    pub(super) signs: usize,
     pub(super) rows: Vec<Row>,
 }
 
@@ -60,18 +65,17 @@ impl<'a> ServerRows<'a> {
         servers: &BTreeSet<usize>,
     ) -> ServerRows<'a> {
         let is_with_peer = |msg: &&TracedMessage| {
-            matches!(msg.role, SegmentRole::Data | SegmentRole::Resent)
+            matches!(msg.role, MessageRole::Data | MessageRole::Resent)
                 && (msg.from == node) != (msg.to == node)
                 && servers.is_superset(&[msg.from, msg.to].into())
         };
+        let is_own =
+            |entry: &&LogEntry| entry.node == node && entry.event < run.past.end && !entry.is_shown_elsewhere;
         ServerRows {
             run,
             node,
             files: FileActivity::of(run.trace, node, run.past.end),
-            logs: logs
-                .iter()
-                .filter(|entry| entry.node == node && entry.event < run.past.end && !entry.is_shown_elsewhere)
-                .collect(),
+            logs: logs.iter().filter(is_own).collect(),
             messages: run.messages.all.iter().filter(is_with_peer).collect(),
         }
     }
@@ -110,16 +114,13 @@ impl<'a> ServerRows<'a> {
     /// Returns the last operation that the server answered, if it is among the last `LAST_ANSWERS` that returned.
     fn last_answer(&self, events: &Range<usize>) -> Option<Row> {
         let has_returned = |span: &&Span| {
-            span.answer == SpanEnd::Returned && span.last.is_some_and(|at| events.contains(&at))
+            span.outcome == SpanEnd::Returned && span.last.is_some_and(|at| events.contains(&at))
         };
         let mut returned: Vec<_> = self.run.spans.iter().filter(has_returned).collect();
         returned.order_by_key(|span| span.last);
-        let last = returned
-            .into_iter()
-            .rev()
-            .take(LAST_ANSWERS)
-            .find(|span| answering_server(self.run, span) == Some(self.node))?;
-        let (server, called) = (self.run.trace.called(self.node), time(self.at(last.first)));
+        let mut latest = returned.into_iter().rev().take(LAST_ANSWERS);
+        let last = latest.find(|span| answering_server(self.run, span) == Some(self.node))?;
+        let (server, called) = (self.run.trace.name_of(self.node), time(self.at(last.first)));
         let row = Row::new(self.run, last.last?, last.node, RowRank::Operation, cut(&last.text, 80));
         Some(Row { remarks: vec![format!("called at {called}, answered by {server}")], ..row })
     }
@@ -128,16 +129,10 @@ impl<'a> ServerRows<'a> {
         let is_stop = |span: &&Span| {
             span.node == self.node
                 && self.at(span.first) < self.at(self.run.past.end)
-                && (span.outage == Some(OutageKind::Down) || span.what == SpanKind::Exit)
+                && (span.outage == Some(OutageKind::Down) || span.kind == SpanKind::Exit)
         };
-        self.run
-            .spans
-            .iter()
-            .rev()
-            .filter(is_stop)
-            .take(MAX_STOPS)
-            .filter_map(|span| self.stop(span))
-            .collect()
+        let stops = self.run.spans.iter().rev().filter(is_stop);
+        stops.take(MAX_STOPS).filter_map(|span| self.stop(span)).collect()
     }
 
     /// Describes a stop. Returns `None` if the server never restarted, since the state of its disk then had no effect.
@@ -147,52 +142,44 @@ impl<'a> ServerRows<'a> {
         let life = self.start_before(event)..event;
         let next_life = restart..self.starts().find(|start| *start > restart).unwrap_or(self.run.past.end);
         let changes = self.last_changes(&life);
-        // A change of a file just before the stop suggests that the work was unfinished.
-        let is_interrupted = changes.first().is_some_and(|last| last.at + WORK / 10 >= self.at(event));
+        let is_interrupted = changes.first().is_some_and(|last| last.at + INTERRUPTED >= self.at(event));
         let losses = self.losses(event..restart);
         let recovery: Vec<_> = self.logs.iter().filter(|entry| next_life.contains(&entry.event)).collect();
-        let complaint = recovery.iter().take(10 * FIRST_LINES).position(|entry| tells_of_loss(entry));
+        let complaint = recovery.iter().take(RECOVERY_LINES).position(|entry| may_report_loss(entry));
         let is_failing = self.node == self.run.past.node;
         let is_last = next_life.end >= self.run.past.end;
         let signs = [is_interrupted, !losses.is_empty(), complaint.is_some(), is_failing, is_last];
 
-        let mut rows = vec![match span.what {
+        let mut rows = vec![match span.kind {
             SpanKind::Exit => self.row(event, RowRank::Notable, span.text.clone()),
-            _ => self.row(event, RowRank::Fault, describe_fault(self.run, span)),
+            _ => Row::of_fault(self.run, span),
         }];
-        rows.extend(
-            changes
-                .into_iter()
-                .chain(losses)
-                .chain(self.last_exchange(&life))
-                .chain(self.last_lines(event, 1)),
-        );
+        rows.extend(changes.into_iter().chain(losses));
+        rows.extend(self.last_exchange(&life));
+        rows.extend(self.last_lines(event, 1));
         rows.push(self.row(restart, RowRank::Step, "restarts".to_owned()));
-        let lines = &recovery[complaint.unwrap_or(0)..];
-        rows.extend(
-            lines
-                .iter()
-                .take(if complaint.is_some() { FIRST_LINES } else { 1 })
-                .map(|entry| self.log_row(entry)),
-        );
-        // What a server writes after a complaint is its attempt at a repair.
-        if let (Some(_), [first, second, ..]) = (complaint, lines) {
-            rows.extend(self.last_changes(&(first.event..second.event)));
+        if let Some(complaint) = complaint {
+            rows.extend(recovery[complaint..].iter().take(FIRST_LINES).map(|entry| self.log_row(entry)));
+            // What a server writes after a complaint is its attempt at a repair.
+            if let [first, second, ..] = recovery[complaint..] {
+                rows.extend(self.last_changes(&(first.event..second.event)));
+            }
+        } else {
+            rows.extend(recovery.first().map(|entry| self.log_row(entry)));
         }
-        Some(ServerStop { event, weight: signs.into_iter().filter(|sign| *sign).count(), rows })
+        Some(ServerStop { event, signs: signs.into_iter().filter(|sign| *sign).count(), rows })
     }
 
     /// Returns what a power loss took from the files that the server reads afterwards, and how they were written.
     fn losses(&self, downtime: Range<usize>) -> Vec<Row> {
-        let trace = self.run.trace;
         let mut rows = Vec::new();
-        for event in downtime.filter(|event| {
-            trace.events[*event].kind == EventKind::Disk && trace.events[*event].node == self.node
-        }) {
-            let detail = trace.detail(event);
+        for event in self.own_events(EventKind::Disk).filter(|event| downtime.contains(event)) {
+            let detail = self.run.trace.detail(event);
+            if detail.op != "power_loss" {
+                continue;
+            }
             // Each line begins with the path of a file.
-            let losses = if detail.op == "power_loss" { &*detail.message } else { "" };
-            let lines = losses.lines().filter_map(|loss| loss.split_once(' '));
+            let lines = detail.message.lines().filter_map(|loss| loss.split_once(' '));
             for (path, loss) in lines.filter(|(path, _)| self.files.is_read_after(path, event)).take(LOSSES) {
                 let text = format!("power loss: {path} {}", cut(&without_hex(loss), 160));
                 rows.push(self.row(event, RowRank::Removal, text.replace(FOLDER, " ")));
@@ -204,42 +191,35 @@ impl<'a> ServerRows<'a> {
 
     /// Returns the last piece of work on the disk, the latest operation first.
     fn last_changes(&self, events: &Range<usize>) -> Vec<Row> {
-        let changes = self
-            .files
-            .0
-            .iter()
-            .rev()
-            .filter(|op| events.contains(&op.event) && op.effect != FileEffect::Reads);
+        let operations = self.files.operations.iter().rev().filter(|op| events.contains(&op.event));
+        let changes = operations.filter(|op| op.effect != FileEffect::Reads);
         let mut rows: Vec<_> = changes.filter_map(|op| self.disk_row(op)).take(OPERATIONS).collect();
         let end = rows.first().map_or(0, |last| last.at);
         // A slow disk may need longer than `WORK`, so also keep all operations since the server last sent a message.
-        let sent = self
-            .messages
-            .iter()
-            .rfind(|msg| msg.from == self.node && msg.role == SegmentRole::Data && msg.sent < events.end);
+        let sent = self.last_sent(&(0..events.end));
         rows.retain(|row| row.at + WORK >= end || sent.is_some_and(|msg| msg.sent < row.event));
         rows
     }
 
+    fn last_sent(&self, events: &Range<usize>) -> Option<&'a TracedMessage> {
+        let mut sent = self.messages.iter().copied().filter(|msg| msg.from == self.node);
+        sent.rfind(|msg| msg.role == MessageRole::Data && events.contains(&msg.sent))
+    }
+
     /// Returns the last message to another server, and the one that it probably answers.
     fn last_exchange(&self, events: &Range<usize>) -> Vec<Row> {
-        let is_sent = |msg: &&&TracedMessage| {
-            msg.from == self.node && msg.role == SegmentRole::Data && events.contains(&msg.sent)
-        };
-        let Some(last) = self.messages.iter().rfind(is_sent) else { return Vec::new() };
-        let text = format!("sends {} to {}", self.content(last), self.run.trace.called(last.to));
+        let Some(last) = self.last_sent(events) else { return Vec::new() };
+        let text = format!("sends {} to {}", self.content(last), self.run.trace.name_of(last.to));
         let request = self.last_arrival(&(events.start..last.sent));
         request.into_iter().chain([self.row(last.sent, RowRank::Step, text)]).collect()
     }
 
     /// Returns the message that arrived right before the end of these events.
     fn last_arrival(&self, events: &Range<usize>) -> Option<Row> {
-        let arrivals = self
-            .messages
-            .iter()
-            .filter(|msg| msg.to == self.node && msg.arrived.is_some_and(|at| events.contains(&at)));
+        let received = self.messages.iter().filter(|msg| msg.to == self.node);
+        let arrivals = received.filter(|msg| msg.arrived.is_some_and(|at| events.contains(&at)));
         let last = arrivals.max_by_key(|msg| msg.arrived)?;
-        let text = format!("receives {} from {}", self.content(last), self.run.trace.called(last.from));
+        let text = format!("receives {} from {}", self.content(last), self.run.trace.name_of(last.from));
         Some(self.row(last.arrived?, RowRank::Step, text)).filter(|row| row.at + WORK >= self.at(events.end))
     }
 
@@ -250,13 +230,13 @@ impl<'a> ServerRows<'a> {
         }
     }
 
+    fn own_events(&self, kind: EventKind) -> impl Iterator<Item = usize> {
+        self.run.trace.of_kind(kind).filter(|(_, event)| event.node == self.node).map(|(index, _)| index)
+    }
+
     fn starts(&self) -> impl Iterator<Item = usize> {
-        let trace = self.run.trace;
-        let own = trace
-            .of_kind(EventKind::Node)
-            .filter(|(_, event)| event.node == self.node)
-            .map(|(event, _)| event);
-        own.filter(|event| matches!(&*trace.detail(*event).what, "start" | "restart"))
+        let is_start = |event: &usize| matches!(&*self.run.trace.detail(*event).what, "start" | "restart");
+        self.own_events(EventKind::Node).filter(is_start)
     }
 
     fn start_before(&self, event: usize) -> usize {
@@ -264,7 +244,7 @@ impl<'a> ServerRows<'a> {
     }
 
     fn disk_row(&self, step: &FileOperation) -> Option<Row> {
-        let text = operation(&self.run.trace.detail(step.event));
+        let text = describe_disk_operation(&self.run.trace.detail(step.event));
         let text = match &step.from {
             Some(from) => format!("rename {from} {}", text?),
             None => text.unwrap_or_else(|| format!("read {}", step.path)),
@@ -273,10 +253,8 @@ impl<'a> ServerRows<'a> {
     }
 
     fn log_row(&self, entry: &LogEntry) -> Row {
-        Row {
-            level: entry.level,
-            ..self.row(entry.event, RowRank::Mention, format!("logs: {}", cut(&entry.message, 160)))
-        }
+        let text = format!("logs: {}", cut(&entry.message, 160));
+        Row { level: entry.level, ..self.row(entry.event, RowRank::Mention, text) }
     }
 
     fn row(&self, event: usize, rank: RowRank, text: String) -> Row {
@@ -284,6 +262,6 @@ impl<'a> ServerRows<'a> {
     }
 
     fn at(&self, event: usize) -> u64 {
-        self.run.trace.events[event].at
+        self.run.trace.at(event)
     }
 }

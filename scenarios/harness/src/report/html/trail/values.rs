@@ -9,27 +9,26 @@ const BEFORE_AMOUNTS: &str = "assert got want wanted expected actual received le
     has have contains equal port element lost missing assertionerror error";
 
 /// Returns the words of a text. Times, addresses and decimal numbers stay in one piece.
-pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn words(text: &str) -> Vec<&str> {
+    let mut words = Vec::new();
     let mut start = 0;
-    text.char_indices().chain([(text.len(), ' ')]).filter_map(move |(at, c)| {
-        let is_between_digits = || text[..at].ends_with(is_digit) && text[at + 1..].starts_with(is_digit);
-        if c.is_alphanumeric()
-            || matches!(c, '-' | '_' | '@')
-            || matches!(c, '.' | ':') && is_between_digits()
-        {
-            return None;
+    for (at, c) in text.char_indices().chain([(text.len(), ' ')]) {
+        let joins_digits =
+            matches!(c, '.' | ':') && text[..at].ends_with(is_digit) && text[at + 1..].starts_with(is_digit);
+        if !(c.is_alphanumeric() || matches!(c, '-' | '_' | '@') || joins_digits) {
+            words.push(text[start..at].trim_matches('-'));
+            start = at + c.len_utf8();
         }
-        let word = text[start..at].trim_matches('-');
-        start = at + c.len_utf8();
-        (!word.is_empty()).then_some(word)
-    })
+    }
+    words.retain(|word| !word.is_empty());
+    words
 }
 
 fn is_digit(c: char) -> bool {
     c.is_ascii_digit()
 }
 
-pub(super) fn is_number(word: &str) -> bool {
+fn is_number(word: &str) -> bool {
     word.chars().all(is_digit)
 }
 
@@ -45,7 +44,7 @@ pub(super) fn find(text: &str, value: &str) -> Option<usize> {
     const UNAMBIGUOUS: usize = 24;
     let first = text.find(value)?;
     if is_number(value) {
-        return words(text).find(|word| *word == value).map(|word| offset(text, word));
+        return words(text).into_iter().find(|word| *word == value).map(|word| offset(text, word));
     }
     let is_whole = |at: &usize| {
         !text[..*at].ends_with(char::is_alphanumeric)
@@ -59,28 +58,29 @@ fn is_hexadecimal(word: &str) -> bool {
     word.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
 }
 
-/// Returns whether `text` contains a different id of the same form as `value`, such as `order-107`
-/// for `order-106`.
+/// Returns whether `text` has a different id of the same form as `value`, such as `order-107` for `order-106`.
 pub(super) fn has_sibling(text: &str, value: &str) -> bool {
     let prefix = value.split(is_digit).next().unwrap_or_default();
-    let is_alike = |word: &str| match is_hexadecimal(value) {
-        true => word.len() == value.len() && is_hexadecimal(word),
-        false => word.strip_prefix(prefix).is_some_and(|rest| rest.starts_with(is_digit)),
+    let is_alike = |word: &str| {
+        if is_hexadecimal(value) {
+            word.len() == value.len() && is_hexadecimal(word)
+        } else {
+            word.strip_prefix(prefix).is_some_and(|rest| rest.starts_with(is_digit))
+        }
     };
     // A purely numeric id has no siblings, because any unrelated number would look like one.
-    !is_number(value) && words(text).any(|word| word != value && is_alike(word))
+    !is_number(value) && words(text).into_iter().any(|word| word != value && is_alike(word))
 }
 
-/// Returns whether a word looks like an id: it has letters and digits, and is not a quantity such
-/// as `20ms`.
+/// Returns whether a word looks like an id: it has letters and digits, and is not a quantity such as `20ms`.
 pub(super) fn is_id(word: &str) -> bool {
     let is_named = word.len() >= 2 && word.starts_with(char::is_alphabetic);
     let is_random = word.len() >= 8 && word.contains(char::is_alphabetic) && !word.contains([':', '.']);
     word.contains(is_digit) && (is_named || is_random)
 }
 
-/// Returns the values in an assertion message, most frequent first. If the message contains ids,
-/// only the ids are returned.
+/// Returns the ids in an assertion message or, if it has none, its quoted words and those numbers that may be ids.
+/// Numbers come first, and otherwise the most frequent values.
 pub(super) fn of_assertion(assertion: &str) -> Vec<&str> {
     let text = failed_operand(assertion);
     let lists = lists(text);
@@ -89,8 +89,8 @@ pub(super) fn of_assertion(assertion: &str) -> Vec<&str> {
     let mut previous = "";
     for word in words(text) {
         let at = offset(text, word);
-        let has_word = |item: &&&str| (offset(text, item)..offset(text, item) + item.len()).contains(&at);
-        let item = lists.iter().flatten().find(has_word);
+        let bytes_of = |item: &str| offset(text, item)..offset(text, item) + item.len();
+        let item = lists.iter().flatten().find(|item| bytes_of(item).contains(&at));
         // If two lists are compared, only the items that they do not share explain the failure.
         let is_shared = item.is_some_and(|item| {
             let count = |list: &Vec<&str>| list.iter().filter(|other| *other == item).count();
@@ -101,17 +101,19 @@ pub(super) fn of_assertion(assertion: &str) -> Vec<&str> {
         let is_cut_off = before.trim_end_matches('-').ends_with("...") || after.starts_with("...");
         let is_quoted =
             before.ends_with(['\'', '"']) && word.len() >= 3 && after.starts_with(['\'', '"', '.']);
+        // A number after a noun, as in `order #106`.
         let is_labelled = previous.starts_with(char::is_alphabetic)
             && before.trim_end_matches([' ', '#', '=']).ends_with(previous)
             && !BEFORE_AMOUNTS.split(' ').any(|label| label.eq_ignore_ascii_case(previous));
-        let is_in_diff = before.trim_end_matches(' ').ends_with("\n+") || before.ends_with("\n-   ");
+        // Node.js's `assert` prints a diff, whose lines begin with `+` or `-` and the indentation of an array item.
+        let is_in_node_diff = before.trim_end_matches(' ').ends_with("\n+") || before.ends_with("\n-   ");
         previous = word;
         if is_shared || is_cut_off {
             continue;
         }
         if is_id(word) {
             ids.push(word);
-        } else if is_quoted || is_number(word) && (item.is_some() || is_labelled || is_in_diff) {
+        } else if is_quoted || is_number(word) && (item.is_some() || is_labelled || is_in_node_diff) {
             others.push(word);
         }
     }
@@ -143,8 +145,7 @@ fn lists(text: &str) -> Vec<Vec<&str>> {
             && open.is_empty()
         {
             let content = &text[start..at];
-            // Split at spaces if there are no commas or quotes, because Go prints slices as
-            // `[a b c]`.
+            // Go prints slices as `[a b c]`.
             let separator = if content.contains([',', '\'', '"']) { ',' } else { ' ' };
             // Error codes, such as Python's `[Errno 2]`, are not lists.
             if !content.starts_with("Errno ") && !content.starts_with("ERR_") {
