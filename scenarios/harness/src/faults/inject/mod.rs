@@ -252,7 +252,6 @@ impl Injector {
         if !self.has_removable_faults {
             return true;
         }
-        // `happens` is no random choice, but the switch with which shrinking removes a fault.
         match self.script_index {
             Some(_) => self.world.stream(&planned_fault_stream(kind.name())).happens(),
             None => is_kept_by_shrinker(self.world, kind.name()),
