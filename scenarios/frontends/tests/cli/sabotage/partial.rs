@@ -121,4 +121,14 @@ pub(super) fn a_state_must_be_that_of_its_own_server() {
     rehearse(3, "{name}").code(0).stdout("state of db2 while it is cut off → not that of the others");
     rehearse(3, "db1").code(3).stdout("the state of db2 comes from");
     rehearse(2, "db1").code(0).stdout("warning: the state of db2 comes from");
+
+    // That a third replica has lagged once does not show that the state of the second is its own.
+    let lags = r#"[ "$3" = db3 ] && [ ! -e asked ] && : >asked && exec echo behind"#;
+    bench.0.write("lags.sh", format!("{lags}\n. ./state.sh"));
+    let state =
+        "state = ['/bin/sh', 'lags.sh', './store', '{address of db1}', '{name}']\nfiles = ['state.sh']";
+    let story =
+        STORY.replacen("count = 2", &format!("count = 3\n{state}"), 1).replace("commands.remove", "# ");
+    bench.0.write("s.toml", format!("edition = 3\n{story}"));
+    bench.0.call("rehearse s.toml").code(3).stdout("comes from another node");
 }

@@ -64,7 +64,9 @@ impl Phases {
             after = self.await_states(&group, |states| states != before).await;
         }
         show(&after, " after writes");
-        if after != before && group.len() > 1 && !differ(&before) && !differ(&after) {
+        // Two replicas that have differed have states of their own, but that says nothing about a third.
+        let is_in_doubt = group.len() > 2 || group.len() == 2 && !differ(&before) && !differ(&after);
+        if after != before && is_in_doubt {
             self.evidence.request_experiment(Experiment::CutOff);
         }
         let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
