@@ -24,7 +24,7 @@ const SETTLE: Duration = Duration::from_millis(250);
 const BUDGET_OF_CLUSTER: u64 = 10;
 
 /// A single server may add more, since its timers are all that it does by itself.
-const BUDGET_OF_SINGLE_SERVER: u64 = 40;
+const BUDGET_OF_SINGLE_SERVER: u64 = 20;
 
 /// Any run may add this many events.
 const MIN_BUDGET: u64 = 15_000;
