@@ -9,9 +9,8 @@ use crate::support::counted;
 impl<'a> Overview<'a> {
     pub(crate) fn compare(&mut self, earlier: &'a CampaignResult) {
         for story in &mut self.stories {
-            story.compare(
-                earlier.stories.iter().find(|tally| is_same_story(&tally.story, &story.tally.story)),
-            );
+            let tally = earlier.stories.iter().find(|tally| is_same_story(&tally.story, &story.tally.story));
+            story.compare(tally);
         }
     }
 }
@@ -54,10 +53,8 @@ impl<'a> StoryOverview<'a> {
         if let Some(group) = report.runs {
             let chance = 100.0 * (1.0 - group.count as f64 / earlier_runs as f64).powf(runs as f64);
             let chance = if chance < 1.0 { "below 1".to_owned() } else { format!("{chance:.0}") };
-            let runs = counted(runs, "run");
-            facts.push(format!(
-                "{runs} reached all checks; at that rate, the chance of missing it is {chance} %"
-            ));
+            let checked = format!("{} reached all checks", counted(runs, "run"));
+            facts.push(format!("{checked}; at that rate, the chance of missing it is {chance} %"));
         }
         let failure = FailureOverview::new(report, earlier_runs, None);
         self.gone.push(FailureOverview { change: Some(FailureChange::Gone), facts, ..failure });

@@ -77,15 +77,8 @@ impl<'a> Overview<'a> {
         // The suggested command repeats the options that fixed the campaign's settings.
         let pins = PinnedSettings::arguments(&result.plan.settings);
         let rehearse = unready.map(|tally| command(&format!("rehearse {}{pins}", shell_word(&tally.story))));
-        Overview {
-            result,
-            stories,
-            rehearse,
-            timer: None,
-            corpus: None,
-            warnings: result.notices().collect(),
-            resume: None,
-        }
+        let warnings = result.notices().collect();
+        Overview { result, stories, warnings, rehearse, timer: None, corpus: None, resume: None }
     }
 
     pub(crate) fn status(&self) -> OverallStatus {
@@ -147,17 +140,9 @@ impl<'a> StoryOverview<'a> {
         }
         warnings.extend(tally.rehearsal_warnings());
         warnings.extend(tested::warnings(&tally.tested, tally.runs));
-        StoryOverview {
-            name: &tally.story,
-            claim: None,
-            tally,
-            failures: reports
-                .into_iter()
-                .map(|report| FailureOverview::new(report, tally.runs, findings))
-                .collect(),
-            gone: Vec::new(),
-            warnings,
-        }
+        let failure = |report| FailureOverview::new(report, tally.runs, findings);
+        let failures = reports.into_iter().map(failure).collect();
+        StoryOverview { name: &tally.story, claim: None, tally, failures, gone: Vec::new(), warnings }
     }
 
     pub(crate) fn status(&self) -> OverallStatus {
@@ -188,9 +173,8 @@ impl<'a> FailureOverview<'a> {
         let samples = report.runs.into_iter().flat_map(|group| &group.findings);
         let finding =
             samples.filter_map(|sample| Some(findings?.join(&sample.file))).find(|path| path.is_file());
-        let best = finding
-            .as_ref()
-            .map_or_else(|| report.replay.clone(), |path| shell_word(&path.to_string_lossy()));
+        let saved = finding.as_ref().map(|path| shell_word(&path.to_string_lossy()));
+        let best = saved.as_ref().unwrap_or(&report.replay);
         // `report.runs` is `None` if only the corpus has the failure.
         let next = match report.failure.verdict {
             Verdict::Safety | Verdict::Liveness if report.runs.is_some() => format!("shrink {best}"),

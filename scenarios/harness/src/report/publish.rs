@@ -43,8 +43,8 @@ pub(crate) fn annotations(overview: &Overview<'_>) -> Vec<String> {
     if lines.len() > MAX_ANNOTATIONS {
         let more = lines.len() + 1 - MAX_ANNOTATIONS;
         lines.truncate(MAX_ANNOTATIONS - 1);
-        lines
-            .push(general_warning(&format!("{more} more failures and warnings are in the log of this step")));
+        let text = format!("{more} more failures and warnings are in the log of this step");
+        lines.push(general_warning(&text));
     }
     lines
 }
@@ -144,13 +144,12 @@ fn schedules(result: &CampaignResult) -> String {
     if shares.len() < 2 {
         return String::new();
     }
-    let mut text = "\n## Schedules\n\n| schedule | runs | failed | distinct failures | found by no other |\n\
-                    | --- | ---: | ---: | ---: | ---: |\n"
-        .to_owned();
+    let mut rows = String::new();
     for (schedule, ScheduleShare { runs, failed, found, alone }) in shares {
-        _ = writeln!(text, "| {schedule} | {runs} | {failed} | {found} | {alone} |");
+        _ = writeln!(rows, "| {schedule} | {runs} | {failed} | {found} | {alone} |");
     }
-    text
+    let head = "| schedule | runs | failed | distinct failures | found by no other |";
+    format!("\n## Schedules\n\n{head}\n| --- | ---: | ---: | ---: | ---: |\n{rows}")
 }
 
 /// Puts a heading before the lines of a section, unless there are none.

@@ -161,14 +161,11 @@ impl StoryOverview<'_> {
         }
         for failure in &self.failures {
             // A failure without runs comes only from the corpus.
-            let label = failure
-                .report
-                .runs
-                .map_or_else(|| "still fails:".to_owned(), |runs| format!("{} ×", runs.count));
-            text += &failure.summary(&label, detail);
-            text.extend(
-                failure.report.kept.iter().map(|run| format!("    in the corpus: {}\n", printable(run))),
-            );
+            let count = failure.report.runs.map(|runs| format!("{} ×", runs.count));
+            text += &failure.summary(count.as_deref().unwrap_or("still fails:"), detail);
+            for run in &failure.report.kept {
+                text += &format!("    in the corpus: {}\n", printable(run));
+            }
         }
         text.extend(self.gone.iter().map(|failure| failure.summary("no longer seen:", detail)));
         text.extend(self.warnings.iter().map(|text| warning(text, 2)));

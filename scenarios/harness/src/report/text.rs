@@ -111,11 +111,8 @@ fn failed_tests(outcome: &RunResult) -> Vec<String> {
 /// Returns the verdict in a word or two: `VIOLATED`, `NOT LINEARIZABLE`, `PANIC`.
 pub(crate) fn label(outcome: &RunResult) -> String {
     let Some(Failure { verdict, violation, .. }) = outcome.failures.first() else {
-        return if outcome.verdict == Verdict::Holds {
-            "OK".to_owned()
-        } else {
-            outcome.verdict.to_string().to_uppercase()
-        };
+        let is_ok = outcome.verdict == Verdict::Holds;
+        return if is_ok { "OK".to_owned() } else { outcome.verdict.to_string().to_uppercase() };
     };
     let quotes_witness = witness_as_headline(violation, outcome.profile).is_some();
     match (violation.kind(), *verdict) {
@@ -162,11 +159,11 @@ fn settings(outcome: &RunResult, is_verbose: bool) -> Option<String> {
     let setting = |(name, value)| format!("{name} = {value}").replace('\n', "\\n");
     match outcome.settings.len() {
         0 => None,
-        count if count > MAX_SETTINGS && !is_verbose => outcome
-            .violation()
-            .is_some()
-            .then(|| format!("settings: {count} drawn from the seed; `replay -v` lists them")),
-        _ => Some(format!("settings: {}", Vec::from_iter(outcome.settings.iter().map(setting)).join(", "))),
+        count if count <= MAX_SETTINGS || is_verbose => {
+            Some(format!("settings: {}", outcome.settings.iter().map(setting).collect::<Vec<_>>().join(", ")))
+        }
+        _ if outcome.violation().is_none() => None,
+        count => Some(format!("settings: {count} drawn from the seed; `replay -v` lists them")),
     }
 }
 

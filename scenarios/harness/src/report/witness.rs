@@ -1,6 +1,6 @@
 //! Shortens the evidence of a failure for the terminal, to one sentence and a few lines below it.
 
-use crate::outcome::{Violation, ViolationKind as Kind};
+use crate::outcome::{Violation, ViolationKind};
 use crate::support::value_text::{cut, sentence, without_runs};
 
 /// The most characters of a line.
@@ -14,16 +14,10 @@ const LINES_OF_STACKS: usize = 200;
 
 /// Returns the lines of a violation's *witness*, the text that shows what went wrong, the most important one first.
 pub(crate) fn witness(violation: &Violation) -> Vec<String> {
+    use ViolationKind::{Always, Claim, Converges, Invariant, Linearizable, Unreachable};
     // These are the checks whose witnesses print values. Others give advice, or are the program's own words.
-    let has_values = matches!(
-        violation.kind(),
-        Kind::Always
-            | Kind::Invariant
-            | Kind::Claim
-            | Kind::Unreachable
-            | Kind::Converges
-            | Kind::Linearizable
-    );
+    let has_values =
+        matches!(violation.kind(), Always | Invariant | Claim | Unreachable | Converges | Linearizable);
     let mut lines = Vec::new();
     // The long values that a workload writes get short names, such as `v12`.
     let text = if violation.is_of_history() {
@@ -49,8 +43,9 @@ fn clauses(line: &str) -> Vec<String> {
         let name = rest.split_once(" (").map_or("", |(name, _)| name);
         name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphanumeric) && rest.ends_with(')')
     };
-    if let Some((head, record)) =
-        line.split_once(": ").filter(|(_, rest)| line.len() > LONGEST / 2 && is_record(rest))
+    if let Some((head, record)) = line.split_once(": ")
+        && line.len() > LONGEST / 2
+        && is_record(record)
     {
         return vec![cut(head, LONGEST), cut(record, LONGEST)];
     }

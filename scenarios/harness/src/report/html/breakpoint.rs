@@ -13,9 +13,9 @@ pub(super) fn debug_options(run: &ParsedRun<'_>, outcome: Option<&RunResult>) ->
     if !cfg!(target_os = "linux") || outcome?.verdict != Verdict::Safety {
         return None;
     }
-    let ParsedRun { trace, past, .. } = run;
+    let ParsedRun { trace, failure, .. } = run;
     // For a violated history, stop at the call of the first wrong read, or else of the operation at fault.
-    let (node, at) = match &past.dispute {
+    let (node, at) = match &failure.dispute {
         Some(dispute) => {
             let mut reads = dispute.evidence.disputed.iter().flat_map(|value| &value.reads);
             let wrong_read = reads.find(|read| read.is_first_wrong);
@@ -25,10 +25,9 @@ pub(super) fn debug_options(run: &ParsedRun<'_>, outcome: Option<&RunResult>) ->
         }
         None => {
             // The failure may have been noticed long after the node's last step.
-            let last = trace.events[..=past.end]
-                .iter()
-                .rfind(|event| event.node == past.node && event.kind == EventKind::Run)?;
-            (past.node, last.at.saturating_sub(LEAD))
+            let mut earlier = trace.events[..=failure.event].iter();
+            let last = earlier.rfind(|event| event.node == failure.node && event.kind == EventKind::Run)?;
+            (failure.node, last.at.saturating_sub(LEAD))
         }
     };
     let millis = at / 1_000_000;

@@ -1,5 +1,4 @@
-//! Builds a campaign's HTML report: the result of each story, links to the reports of its distinct failures, and what
-//! was tested.
+//! Builds a campaign's HTML report: the result of each story, links to its distinct failures, and what was tested.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

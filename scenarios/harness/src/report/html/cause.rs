@@ -49,7 +49,7 @@ pub(super) fn of_linked_run(
     let steps = top_steps(run, steps, waits);
     let Some(trail) = trail else { return steps };
     let table = titled_trail(run.trace, trail);
-    let is_of_history = run.past.dispute.is_some();
+    let is_of_history = run.failure.dispute.is_some();
     if is_of_history && !run.is_shrunk {
         table
     } else if trail.has_copies || is_of_history && trail.value.is_some() {
@@ -72,7 +72,7 @@ pub(super) fn of_cluster(run: &ParsedRun<'_>, steps: &[ReportStep], cluster: &Cl
         parts.push(trail_with_outages(run, steps, &cluster.trails[0]));
     } else if let Some(ending) = cluster.trail(TrailSubject::Ending) {
         parts.push(titled_trail(run.trace, ending));
-    } else if run.past.dispute.is_none() || dispute_trail.is_none() {
+    } else if run.failure.dispute.is_none() || dispute_trail.is_none() {
         // Leave out the waiting threads, because a server has many idle ones that explain nothing.
         parts.push(top_steps(run, steps, &[]));
     }
@@ -107,7 +107,7 @@ fn omitted_outages<'a>(
         step.outage.is_some()
             || step.kind == StepKind::Fault && run.trace.events[step.first].kind == EventKind::Node
     };
-    let outages = steps.iter().rev().filter(is_outage).filter(|step| step.first <= run.past.end);
+    let outages = steps.iter().rev().filter(is_outage).filter(|step| step.first <= run.failure.event);
     outages.take(if run.is_shrunk { usize::MAX } else { OUTAGES }).filter(|step| !is_shown(step)).collect()
 }
 

@@ -7,7 +7,7 @@ use super::data::{MAX_COMPARED_EVENTS, is_meaningful, run_data};
 use super::drawn::RunData;
 use super::steps::{ReportStep, StepKind, steps};
 use super::words::time;
-use super::{CausalPast, Messages, ParsedRun, Trace, spans};
+use super::{Messages, ParsedRun, Trace, TracedFailure, spans};
 
 /// The passing run is shown for at least this many median message latencies after the first difference.
 const MIN_LATENCIES: u64 = 50;
@@ -18,8 +18,7 @@ pub(super) fn first_difference(one: &Trace<'_>, other: &Trace<'_>) -> usize {
     (0..events).find(|index| one.line(*index) != other.line(*index)).unwrap_or(events.saturating_sub(1))
 }
 
-/// Returns the first event from `difference` on that is meaningful to a reader, with its time. Task steps are
-/// skipped.
+/// Describes the first event from `difference` on that is meaningful to a reader, and returns its time.
 fn different_event(trace: &Trace<'_>, difference: usize) -> (String, u64) {
     let is_shown = |index: &usize| is_meaningful(trace.events[*index].kind);
     let index = (difference..trace.events.len()).find(is_shown).unwrap_or(difference);
@@ -58,16 +57,18 @@ pub(super) fn passing_run_data(
     difference: usize,
 ) -> RunData {
     let messages = Messages::of(trace);
-    // Only the trace of the passing run is given: it comes with no result and no violation.
+    // The passing run comes with no result. Its `failure` only marks the last event of interest.
     let spans = spans(trace, None);
-    let until =
-        failed.trace.at(failed.past.end).max(trace.at(difference) + MIN_LATENCIES * messages.usual_delay);
-    let end = trace.events.partition_point(|event| event.at <= until).saturating_sub(1);
+    let until = failed
+        .trace
+        .at(failed.failure.event)
+        .max(trace.at(difference) + MIN_LATENCIES * messages.usual_delay);
+    let event = trace.events.partition_point(|event| event.at <= until).saturating_sub(1);
     let run = ParsedRun {
         trace,
         messages: &messages,
         spans: &spans,
-        past: &CausalPast { end, ..CausalPast::default() },
+        failure: &TracedFailure { event, ..TracedFailure::default() },
         violation: None,
         witness: &[],
         is_shrunk: true,

@@ -8,7 +8,7 @@ use stormglass_checker::Sort;
 use super::drawn::{EventColumns, MessageData, RunData, StepData};
 use super::steps::ReportStep;
 use super::words::{cut, time};
-use super::{CausalPast, EventKind, ParsedRun, Trace, TracedMessage};
+use super::{EventKind, ParsedRun, Trace, TracedFailure, TracedMessage};
 
 /// The maximum number of events in a report. A larger run is reduced to its most important and its latest ones.
 pub(super) const MAX_EVENTS: usize = 60_000;
@@ -37,10 +37,10 @@ pub(super) fn run_data(
     silent_peers: &BTreeMap<usize, usize>,
     max_events: usize,
 ) -> RunData {
-    let ParsedRun { trace, messages, past, .. } = run;
-    let chosen = choose_steps(&steps, past, max_events);
-    let mut kept = BTreeSet::from([past.end]);
-    kept.extend(past.chain.iter().chain(silent_peers.values()));
+    let ParsedRun { trace, messages, failure, .. } = run;
+    let chosen = choose_steps(&steps, failure, max_events);
+    let mut kept = BTreeSet::from([failure.event]);
+    kept.extend(failure.chain.iter().chain(silent_peers.values()));
     for step in chosen.iter().map(|index| &steps[*index]) {
         kept.extend([step.first, step.last]);
         kept.extend(step.linearized.map(|(_, event)| event));
@@ -61,7 +61,7 @@ pub(super) fn run_data(
             skipped += 1;
         }
     }
-    let chain = past.chain.iter().filter(|index| is_shown_as_cause(**index));
+    let chain = failure.chain.iter().filter(|index| is_shown_as_cause(**index));
     RunData {
         name: name.into(),
         nodes: trace.nodes.clone(),
@@ -71,9 +71,9 @@ pub(super) fn run_data(
         left_out,
         steps: shown_steps,
         chain: chain.map(|index| new_index[index]).collect(),
-        end: new_index[&past.end],
-        node: past.node,
-        decided_by: past.decided_by,
+        end: new_index[&failure.event],
+        node: failure.node,
+        decided_by: failure.decided_by,
         known: silent_peers.iter().map(|(node, index)| (*node, new_index[index])).collect(),
         total: trace.count(),
         ends_at: trace.end_time(),
@@ -82,10 +82,11 @@ pub(super) fn run_data(
 }
 
 /// Returns the indices of the steps that fit into `max_events`: the highest-scoring, then those nearest to the failure.
-fn choose_steps(steps: &[ReportStep], past: &CausalPast, max_events: usize) -> BTreeSet<usize> {
+fn choose_steps(steps: &[ReportStep], failure: &TracedFailure, max_events: usize) -> BTreeSet<usize> {
     let mut order: Vec<usize> = (0..steps.len()).collect();
     order.sort_by(|a, b| steps[*b].score.total_cmp(&steps[*a].score));
-    order[steps.len().min(MOST_IMPORTANT)..].order_by_key(|index| past.end.abs_diff(steps[*index].first));
+    order[steps.len().min(MOST_IMPORTANT)..]
+        .order_by_key(|index| failure.event.abs_diff(steps[*index].first));
     let mut chosen = BTreeSet::new();
     let mut events = 0;
     for index in order {

@@ -1,5 +1,4 @@
-//! Defines the data that an HTML report's JavaScript draws. An event is referred to by its index in the lists of
-//! [`EventColumns`].
+//! Defines the data that an HTML report's JavaScript draws. Events are given by their indices in [`EventColumns`].
 
 use std::collections::BTreeSet;
 

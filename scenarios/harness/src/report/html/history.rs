@@ -37,8 +37,7 @@ pub struct HistoryPage<'a> {
     pub first_fault: usize,
     /// A linearization, or its longest valid prefix.
     pub order: &'a [usize],
-    /// Whether the order respects real time, so that each operation took effect between its call and its
-    /// return.
+    /// Whether the order respects real time: each operation took effect between its call and its return.
     pub keeps_time: bool,
     /// The operations that contradict each other.
     pub contradiction: &'a [usize],
@@ -73,7 +72,7 @@ struct HistoryEvent {
 
 /// The events of the operations that the report shows.
 #[derive(Default)]
-struct Timeline {
+struct ShownEvents {
     events: Vec<HistoryEvent>,
     /// The indices in `events` of each operation's call and return.
     calls: BTreeMap<usize, usize>,
@@ -111,7 +110,7 @@ impl HistoryPage<'_> {
         faults.filter(|index| Some(self.operations[*index].call) < end).take(FAULTS_SHOWN).collect()
     }
 
-    /// Chooses the operations to show, and maps each to its rank. Those involved in the violation rank first, then those
+    /// Maps the operations that are shown to their ranks. Those involved in the violation rank first, then those
     /// nearest in time. If there are none, a violated history is shown from its end and any other from its start.
     fn ranks(&self) -> BTreeMap<usize, usize> {
         let mut involved = self.wrong();
@@ -126,32 +125,32 @@ impl HistoryPage<'_> {
         ranked.into_iter().zip(0..).collect_by_insert()
     }
 
-    fn timeline(&self, shown: impl Iterator<Item = usize>) -> Timeline {
+    fn shown_events(&self, operations: impl Iterator<Item = usize>) -> ShownEvents {
         let start = self.operations.iter().map(|op| op.call).min().unwrap_or(0);
-        let mut timeline = Timeline::default();
-        for operation in shown {
+        let mut shown = ShownEvents::default();
+        for operation in operations {
             let Operation { call, returned, .. } = self.operations[operation];
             let is_fault = operation >= self.first_fault;
             let call = HistoryEvent { at: call - start, is_fault, is_return: false, operation };
             if let Some(at) = returned {
-                timeline.events.push(HistoryEvent { at: at.saturating_sub(start), is_return: true, ..call });
+                shown.events.push(HistoryEvent { at: at.saturating_sub(start), is_return: true, ..call });
             }
-            timeline.events.push(call);
+            shown.events.push(call);
         }
-        timeline.events.order();
-        for (index, event) in timeline.events.iter().enumerate() {
-            timeline.calls.entry(event.operation).or_insert(index);
+        shown.events.order();
+        for (index, event) in shown.events.iter().enumerate() {
+            shown.calls.entry(event.operation).or_insert(index);
             if event.is_return {
-                timeline.returns.insert(event.operation, index);
+                shown.returns.insert(event.operation, index);
             }
         }
-        timeline
+        shown
     }
 
     /// Presents the history as a run: each client is a node, and each operation a step from its call to its return.
     fn run_data(&self) -> RunData {
         let ranks = self.ranks();
-        let Timeline { events, calls, returns } = self.timeline(ranks.keys().copied());
+        let ShownEvents { events, calls, returns } = self.shown_events(ranks.keys().copied());
         // The first node is the test, which has no part in a history.
         let mut nodes = vec!["world".to_owned()];
         let mut node_of_client: BTreeMap<&str, usize> = BTreeMap::new();

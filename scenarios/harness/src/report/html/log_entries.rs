@@ -69,14 +69,12 @@ pub(super) fn entries(trace: &Trace<'_>) -> Vec<LogEntry> {
         }
         latest.insert(event.node, entries.len());
         let names_error = ["Error", "Exception", "panicked"].iter().any(|word| message.contains(word));
+        let guessed_level = if names_error { Some(LogLevel::Error) } else { LogLevel::named(&detail.level) };
         entries.push(LogEntry {
             event: index,
             at: event.at,
             node: event.node,
-            level: level
-                .or(names_error.then_some(LogLevel::Error))
-                .or(LogLevel::named(&detail.level))
-                .unwrap_or(LogLevel::Info),
+            level: level.or(guessed_level).unwrap_or(LogLevel::Info),
             is_shown_elsewhere: clients.contains(&event.node) && message.starts_with('{'),
             message: cut(&message, 300),
             lines: vec![text],

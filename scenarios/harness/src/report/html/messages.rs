@@ -185,12 +185,8 @@ impl MessageReader {
         let Some(requests) = self.unanswered.get_mut(&(to, from, kind)) else { return };
         let events = &trace.events;
         let spawn = events[sent].cause.and_then(|poll| self.spawn_of_task.get(&events[poll].task));
-        let delivery = spawn.and_then(|spawn| {
-            trace
-                .causes(*spawn)
-                .take(MAX_SPAWN_CAUSES)
-                .find(|cause| events[*cause].kind == EventKind::Deliver)
-        });
+        let mut causes = spawn.into_iter().flat_map(|spawn| trace.causes(*spawn)).take(MAX_SPAWN_CAUSES);
+        let delivery = causes.find(|cause| events[*cause].kind == EventKind::Deliver);
         let position = requests.iter().position(|request| self.all[*request].arrived == delivery);
         if let Some(request) = requests.remove(position.unwrap_or(0)) {
             self.all[request].answer = Some(answer);

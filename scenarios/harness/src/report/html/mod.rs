@@ -45,7 +45,7 @@ use self::failures::{PrintedFailure, failures};
 pub use self::history::{HistoryPage, Operation, circle};
 use self::log_entries::LogEntry;
 use self::messages::{Messages, TracedMessage};
-use self::past::CausalPast;
+use self::past::TracedFailure;
 use self::segments::MessageRole;
 use self::spans::{OutageKind, Span, SpanEnd, SpanKind, spans};
 use self::steps::{ParsedRun, ReportStep, steps};
@@ -188,15 +188,14 @@ impl HtmlReport<'_> {
         let needs_timeline = cluster.is_none() && run.spans.iter().any(Span::is_operation);
         let title = self.outcome.map_or_else(|| self.title.to_owned(), report::run_name);
         let verdict_of_trace = if violation.is_some() { "VIOLATED" } else { "TRACE" };
+        let abridged = violation.filter(|violation| !witness.join("\n").ends_with(&violation.witness));
         let data = EmbeddedJson {
             verdict: self.outcome.map_or_else(|| verdict_of_trace.to_owned(), report::label),
             failed: violation.is_some(),
-            failures: cluster.as_ref().and(self.outcome).map(failures).unwrap_or_default(),
+            failures: if cluster.is_some() { self.outcome.map_or(vec![], failures) } else { vec![] },
             other_failures: self.outcome.into_iter().flat_map(report::other_failures).collect(),
             witness,
-            whole_witness: violation
-                .filter(|violation| !witness.join("\n").ends_with(&violation.witness))
-                .map(|violation| cut(&violation.witness, MAX_WITNESS)),
+            whole_witness: abridged.map(|violation| cut(&violation.witness, MAX_WITNESS)),
             clues: self.outcome.map_or(&[], |outcome| &outcome.clues),
             waits: waits(run),
             violated: violation.map(check_name),
@@ -245,13 +244,13 @@ impl HtmlReport<'_> {
         let violation = self.outcome.and_then(|outcome| outcome.violation()).or(traced_violation.as_ref());
         let messages = Messages::of(&trace);
         let spans = spans(&trace, self.outcome);
-        let past = CausalPast::of(&trace, &spans, violation, messages.usual_delay);
+        let failure = TracedFailure::of(&trace, &spans, violation, messages.usual_delay);
         let witness = violation.map(report::witness).unwrap_or_default();
         let run = ParsedRun {
             trace: &trace,
             messages: &messages,
             spans: &spans,
-            past: &past,
+            failure: &failure,
             violation,
             witness: &witness,
             is_shrunk: self.summary.is_some(),
@@ -296,12 +295,9 @@ impl HtmlReport<'_> {
 
     /// Returns the line with the facts of the run.
     fn about(&self, title: &str, trace: &Trace<'_>) -> String {
-        let mut parts = vec![title.to_owned()];
-        if let Some(outcome) = self.outcome {
-            parts.extend(outcome.tested.file_system().map(|model| format!("file system {model}")));
-        }
-        parts.push(format!("{} events in {} (simulated)", trace.count(), time(trace.end_time())));
-        parts.join(" · ")
+        let file_system = self.outcome.and_then(|outcome| outcome.tested.file_system());
+        let file_system = file_system.map(|model| format!(" · file system {model}")).unwrap_or_default();
+        format!("{title}{file_system} · {} events in {} (simulated)", trace.count(), time(trace.end_time()))
     }
 }
 
@@ -319,17 +315,14 @@ fn check_name(violation: &Violation) -> &str {
     if violation.kind() == ViolationKind::Linearizable { "linearizability" } else { &violation.claim }
 }
 
-/// Returns what the tasks of a stalled run wait for, unless the witness has it. The story itself only waits for the
-/// recovery.
+/// Returns what the tasks of a stalled run wait for, unless the witness has it.
 fn waits(ParsedRun { trace, witness, .. }: &ParsedRun<'_>) -> Vec<String> {
-    let waits: Vec<String> = trace
-        .of_kind(EventKind::Wait)
-        .map(|(index, _)| cut(&trace.detail(index).message, MAX_WAIT))
-        .collect();
+    let describe = |(index, _)| cut(&trace.detail(index).message, MAX_WAIT);
+    let waits: Vec<String> = trace.of_kind(EventKind::Wait).map(describe).collect();
     if waits.first().is_some_and(|first| witness.contains(first)) {
         return Vec::new();
     }
-    // An idle server or a timer says little.
+    // An idle server or a timer says little, and the story itself only waits for the recovery.
     let idle = ["the test itself", "waits for a request", "waits for a timer", "blocking pool"];
     waits.into_iter().filter(|wait| !idle.iter().any(|words| wait.contains(words))).collect()
 }

@@ -16,11 +16,11 @@ const TIMEOUT_LATENCIES: u64 = 20;
 /// Knowledge of a node is stale after this many median message latencies.
 const STALE_LATENCIES: u64 = 8;
 
-/// How the violation came about. Events and nodes are indices into the trace.
+/// Where a run failed, and how that came about. Events and nodes are indices into the trace.
 #[derive(Debug, Default)]
-pub(super) struct CausalPast {
+pub(super) struct TracedFailure {
     /// The event at which the run went wrong; without a violation, the last one.
-    pub(super) end: usize,
+    pub(super) event: usize,
     /// The node on which it went wrong.
     pub(super) node: usize,
     /// The chain of causes of the violation, the latest first, back to the request or timeout that began it.
@@ -33,7 +33,7 @@ pub(super) struct CausalPast {
     pub(super) dispute: Option<LocatedDispute>,
 }
 
-impl CausalPast {
+impl TracedFailure {
     /// Analyses a trace. `usual_delay` is the median latency of a message, in nanoseconds.
     pub(super) fn of(
         trace: &Trace<'_>,
@@ -42,7 +42,7 @@ impl CausalPast {
         usual_delay: u64,
     ) -> Self {
         let events = &trace.events;
-        let Some(violation) = violation else { return Self { end: events.len() - 1, ..Self::default() } };
+        let Some(violation) = violation else { return Self { event: events.len() - 1, ..Self::default() } };
         let failure_event = events.iter().position(|event| event.kind == EventKind::Finding);
         // A history may be violated too, while the report is about another failure.
         let dispute = LocatedDispute::of(trace, spans).filter(|dispute| {
@@ -74,7 +74,7 @@ impl CausalPast {
         };
         let mut stale_peers = stale_knowledge(trace, decision_event, usual_delay);
         stale_peers.retain(|peer, _| *peer != decided_by && ![*peer, decided_by].contains(&TEST_NODE));
-        Self { end, node, chain, decided_by, stale_peers, dispute }
+        Self { event: end, node, chain, decided_by, stale_peers, dispute }
     }
 }
 
@@ -164,11 +164,11 @@ mod tests {
     fn a_wrong_answer_is_found_by_its_operation() {
         let trace = Trace::read(STALE).unwrap();
         let violation = Violation::new("linearizable", "c", "c0 read x = 1, although c1 had written 2");
-        let past = CausalPast::of(&trace, &spans(&trace, None), Some(&violation), 1_000_000);
+        let failure = TracedFailure::of(&trace, &spans(&trace, None), Some(&violation), 1_000_000);
         let name = |node: usize| &*trace.nodes[node];
-        assert_eq!((past.end, name(past.node), name(past.decided_by)), (12, "c", "a"));
-        assert_eq!(past.chain, [12, 11, 10, 9, 8, 7], "back to the request of the client");
-        let known: Vec<_> = past.stale_peers.iter().map(|(node, last)| (name(*node), *last)).collect();
+        assert_eq!((failure.event, name(failure.node), name(failure.decided_by)), (12, "c", "a"));
+        assert_eq!(failure.chain, [12, 11, 10, 9, 8, 7], "back to the request of the client");
+        let known: Vec<_> = failure.stale_peers.iter().map(|(node, last)| (name(*node), *last)).collect();
         assert_eq!(known, [("b", 1)], "the second message has not arrived");
     }
 
@@ -178,7 +178,7 @@ mod tests {
             format!("{STALE}\n{}", r#"{"id":13,"at":99000000,"node":"world","event":"finding","cause":12}"#);
         let trace = Trace::read(&text).unwrap();
         let violation = Violation::new("claim", "c", "the list of b is empty");
-        let past = CausalPast::of(&trace, &[], Some(&violation), 1_000_000);
-        assert_eq!((past.end, &*trace.nodes[past.node], past.chain[0]), (15, "b", 5));
+        let failure = TracedFailure::of(&trace, &[], Some(&violation), 1_000_000);
+        assert_eq!((failure.event, &*trace.nodes[failure.node], failure.chain[0]), (15, "b", 5));
     }
 }

@@ -1,5 +1,4 @@
-//! Classifies the TCP segments of a trace, so that a report shows data, its answers and failed connections, and hides
-//! the rest.
+//! Classifies the TCP segments of a trace, so that a report shows only data, its answers and failed connections.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 

@@ -199,8 +199,7 @@ fn flag<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<bool, D::Er
 pub(super) struct Trace<'a> {
     text: &'a str,
     pub(super) events: Vec<TraceEvent>,
-    /// The `found` lines. They are kept out of `events`, so that a run compares equal to one that searched for no
-    /// value.
+    /// The `found` lines. They are not in `events`, so that a run compares equal to one that searched for no value.
     pub(super) value_matches: Vec<ValueMatch>,
     /// The names of the nodes, in the order in which they appear.
     pub(super) nodes: Vec<String>,

@@ -33,7 +33,7 @@ pub(super) struct ClusterView {
     /// The number of log entries omitted because there were more than `MAX_ENTRIES`.
     left_out: usize,
     pub(super) trails: Vec<Trail>,
-    /// Whether a client's failure names a value, such as an order id, whose trail is the first. It replaces `key_lines`.
+    /// Whether a failed client names a value, such as an order id. Its trail comes first, and replaces `key_lines`.
     pub(super) is_explained_by_trail: bool,
 }
 
@@ -70,14 +70,14 @@ impl ClusterView {
         }
         if let Some(FailureSignature::Test { .. }) = identities.first() {
             // The headline already shows the important part of a test runner's output.
-            for entry in logs.iter_mut().filter(|entry| entry.node == run.past.node) {
+            for entry in logs.iter_mut().filter(|entry| entry.node == run.failure.node) {
                 entry.is_shown_elsewhere = true;
             }
         }
         let mut key_events = Vec::new();
         if needs_key_lines {
             let start = run.faults().next().map_or(0, |fault| run.trace.at(fault.first));
-            let window = TimeWindow { start, violation: run.trace.at(run.past.end) };
+            let window = TimeWindow { start, violation: run.trace.at(run.failure.event) };
             let chosen = key_lines::choose(&logs, &passing.map(entries).unwrap_or_default(), window);
             key_events.extend(chosen.into_iter().map(|index| logs[index].event));
         }
@@ -85,7 +85,7 @@ impl ClusterView {
         if left_out > 0 {
             // Keep the key lines, and then the entries nearest to the failure.
             logs.order_by_key(|entry| {
-                (!key_events.contains(&entry.event), entry.event.abs_diff(run.past.end))
+                (!key_events.contains(&entry.event), entry.event.abs_diff(run.failure.event))
             });
             logs.truncate(MAX_ENTRIES);
             logs.order_by_key(|entry| entry.event);
@@ -162,16 +162,16 @@ impl ClusterView {
 }
 
 fn bars(run: &ParsedRun<'_>) -> Vec<LaneBar> {
-    let ParsedRun { trace, spans, past, .. } = run;
+    let ParsedRun { trace, spans, failure, .. } = run;
     let mut bars = uptime_bars(trace);
     // A long run shows only a sample of its ordinary operations, and of its lost writes (`missing`).
     let stride = spans.len().div_ceil(MAX_OPERATIONS);
     let mut missing: BTreeSet<usize> = BTreeSet::new();
-    if let Some(dispute) = &past.dispute {
+    if let Some(dispute) = &failure.dispute {
         missing.extend(dispute.missing.iter().step_by(1 + dispute.missing.len() / MAX_OPERATIONS));
     }
     for (index, span) in spans.iter().enumerate() {
-        let is_wrong = past.dispute.as_ref().is_some_and(|dispute| dispute.contradiction.contains(&index));
+        let is_wrong = failure.dispute.as_ref().is_some_and(|dispute| dispute.contradiction.contains(&index));
         let look = match (span.kind, span.outcome) {
             (SpanKind::Fault, _) if span.outage == Some(OutageKind::Down) => "down",
             (SpanKind::Fault, _) => "fault",

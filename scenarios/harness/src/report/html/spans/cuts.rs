@@ -1,7 +1,7 @@
 //! Recognises in a trace the partitions that a story has made itself: links that are cut and restored at the same time
 //! are shown as one fault.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{OutageKind, Span, SpanKind};
 use crate::report::html::words::list;
@@ -55,8 +55,7 @@ impl CutLinks {
         partition.links.push(link);
     }
 
-    /// Returns the partitions as faults of nodes. Greedily names the nodes that lost most links, until every
-    /// cut link has a named end.
+    /// Returns the partitions as faults of nodes: greedily, of those that lost most links, until each link has one.
     pub(super) fn spans(mut self, trace: &Trace<'_>) -> Vec<Span> {
         for (link, first) in std::mem::take(&mut self.open) {
             self.close(trace, link, first, None);
@@ -93,9 +92,10 @@ pub(super) fn cut_off_span(
     first: usize,
     last: Option<usize>,
 ) -> Span {
+    let own: BTreeSet<&Link> = cut.iter().filter(|(from, to)| *from == node || *to == node).collect();
     let (mut both, mut outgoing, mut incoming) = (Vec::new(), Vec::new(), Vec::new());
     for peer in 0..trace.nodes.len() {
-        match (cut.contains(&(node, peer)), peer != node && cut.contains(&(peer, node))) {
+        match (own.contains(&(node, peer)), peer != node && own.contains(&(peer, node))) {
             (true, true) => both.push(trace.name_of(peer)),
             (true, false) => outgoing.push(trace.name_of(peer)),
             (false, true) => incoming.push(trace.name_of(peer)),

@@ -1,5 +1,4 @@
-//! Describes the disk events of a trace as steps of a report: operations by path, and the data that a power loss
-//! destroyed.
+//! Describes disk events as steps of a report: operations by path, and the data that a power loss destroyed.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +14,7 @@ const PAUSE: u64 = 50_000_000;
 /// The number of a power loss's effects that get a high score. Up to ten times as many get a step.
 const LOSSES: usize = 4;
 
-/// Returns a step for each piece of data lost in a power loss, and for each uninterrupted series of a node's disk
-/// operations.
+/// Returns a step for each file that a power loss damaged, and for each unbroken series of a node's disk operations.
 pub(super) fn disk_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let trace = run.trace;
     let mut steps: Vec<ReportStep> = Vec::new();

@@ -1,12 +1,11 @@
-//! Describes the messages of a trace as steps of a report: what a node sent, to whom, and whether it was answered or
-//! lost.
+//! Describes messages as steps of a report: what a node sent, to whom, and whether it was answered or lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::Sort as _;
 
 use super::{ParsedRun, ReportStep, StepKind, rarity};
-use crate::outcome::ViolationKind;
+use crate::outcome::{Violation, ViolationKind};
 use crate::report::html::messages::{Exchange, LATE_LATENCIES};
 use crate::report::html::words::{cut, list, time};
 use crate::report::html::{MessageRole, TracedMessage};
@@ -56,9 +55,7 @@ impl<'a> TrafficStats<'a> {
             novelties,
             class_sizes,
             random_losses: run.messages.all.iter().filter(|msg| msg.is_lost_at_random()).count(),
-            is_stalled: run
-                .violation
-                .is_some_and(|violation| matches!(violation.kind(), Converges | Limit | Deadlock)),
+            is_stalled: matches!(run.violation.map(Violation::kind), Some(Converges | Limit | Deadlock)),
         }
     }
 
@@ -89,7 +86,7 @@ impl<'a> TrafficStats<'a> {
         }
         // An operation says more than its ordinary request, and a reset only follows from a timeout or a crash.
         let is_redundant = self.callers.contains(&from) && !is_disturbed || role == MessageRole::Reset;
-        if sent > run.past.end {
+        if sent > run.failure.event {
             score = 0.0;
         } else if is_redundant && chain_rank.is_none() {
             score *= 0.25;
@@ -122,14 +119,9 @@ struct ExchangeClass {
 
 impl ExchangeClass {
     fn of(run: &ParsedRun<'_>, exchange: &Exchange) -> Self {
-        let first = &run.messages.all[exchange.requests[0]];
+        let TracedMessage { from, kind, .. } = run.messages.all[exchange.requests[0]];
         let bytes = exchange.requests.iter().map(|request| run.messages.all[*request].bytes).max();
-        Self {
-            from: first.from,
-            kind: first.kind,
-            bytes: bytes.unwrap_or(0),
-            receivers: exchange.requests.len(),
-        }
+        Self { from, kind, bytes: bytes.unwrap_or(0), receivers: exchange.requests.len() }
     }
 }
 
@@ -141,7 +133,7 @@ fn chain_ranks(run: &ParsedRun<'_>) -> BTreeMap<usize, usize> {
         }
     }
     let mut ranks = BTreeMap::new();
-    for exchange in run.past.chain.iter().filter_map(|index| of_sending.get(index)) {
+    for exchange in run.failure.chain.iter().filter_map(|index| of_sending.get(index)) {
         let next = ranks.len();
         ranks.entry(*exchange).or_insert(next);
     }
@@ -164,8 +156,7 @@ fn payload(run: &ParsedRun<'_>, message: &TracedMessage, most: usize) -> String 
     }
 }
 
-/// Removes a first field such as `by {session 3, number 1}`, since the step names the sender and its details have the
-/// rest.
+/// Removes a first field such as `by {session 3, number 1}`. The step names the sender, and its details have the rest.
 fn without_sender(payload: &str) -> &str {
     let fields = payload.strip_prefix("by {").and_then(|rest| rest.split_once("}, "));
     fields.filter(|(sender, _)| !sender.contains(['{', '"'])).map_or(payload, |(_, others)| others)
@@ -192,7 +183,7 @@ fn payloads(run: &ParsedRun<'_>, exchange: &Exchange) -> Vec<String> {
     let mut requests: Vec<&TracedMessage> =
         exchange.requests.iter().map(|request| &run.messages.all[*request]).collect();
     // The one that led to the failure comes first.
-    requests.order_by_key(|request| !run.past.chain.contains(&request.sent));
+    requests.order_by_key(|request| !run.failure.chain.contains(&request.sent));
     if requests[0].role != MessageRole::Call {
         return Vec::new();
     }

@@ -20,7 +20,7 @@ use self::exchanges::exchange_steps;
 use self::preemptions::preemption_steps;
 use super::spans::FAULT_NOTE;
 use super::words::{cut, first_word, list, time};
-use super::{CausalPast, EventKind, Messages, OutageKind, Span, SpanEnd, SpanKind, TEST_NODE, Trace};
+use super::{EventKind, Messages, OutageKind, Span, SpanEnd, SpanKind, TEST_NODE, Trace, TracedFailure};
 use crate::outcome::Violation;
 use crate::report::with_aliases;
 use crate::support::value_text::{sentence, without_runs};
@@ -102,7 +102,7 @@ pub(super) struct ParsedRun<'a> {
     pub(super) trace: &'a Trace<'a>,
     pub(super) messages: &'a Messages,
     pub(super) spans: &'a [Span],
-    pub(super) past: &'a CausalPast,
+    pub(super) failure: &'a TracedFailure,
     pub(super) violation: Option<&'a Violation>,
     /// The lines of the violation's witness, shortened for display.
     pub(super) witness: &'a [String],
@@ -113,7 +113,7 @@ pub(super) struct ParsedRun<'a> {
 impl<'a> ParsedRun<'a> {
     /// Returns the faults that began up to the failure, in order.
     pub(super) fn faults(&self) -> impl DoubleEndedIterator<Item = &'a Span> + use<'a> {
-        let end = self.past.end;
+        let end = self.failure.event;
         self.spans.iter().filter(move |span| span.is_fault() && span.first <= end)
     }
 
@@ -132,11 +132,11 @@ pub(super) fn steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     steps.extend(calls_of_the_test(run));
     if let Some(violation) = run.violation {
         let text = cut(run.witness.first().unwrap_or(&violation.claim), 240);
-        steps.push(ReportStep::new(StepKind::Violation, run.past.end, run.past.node, text, f64::MAX));
+        steps.push(ReportStep::new(StepKind::Violation, run.failure.event, run.failure.node, text, f64::MAX));
     }
     steps.order_by_key(|step| (step.first, step.kind));
     // For a violated history, use the same short names of values as its witness, such as `v12`.
-    if run.past.dispute.is_some() {
+    if run.failure.dispute.is_some() {
         for step in &mut steps {
             (step.text, step.payloads) = (with_aliases(&step.text), with_aliases(&step.payloads));
         }
@@ -157,7 +157,7 @@ fn recency(index: usize, all: usize, scale: f64) -> f64 {
 
 /// Returns a step for each fault, exit, state and operation. Rare states and late operations score higher.
 fn span_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
-    let ParsedRun { trace, spans, past, .. } = run;
+    let ParsedRun { trace, spans, failure, .. } = run;
     let linearization = linearization(run);
     let mut state_counts: BTreeMap<&str, usize> = BTreeMap::new();
     for span in spans.iter().filter(|span| span.kind == SpanKind::State) {
@@ -168,7 +168,7 @@ fn span_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let mut steps: Vec<ReportStep> = Vec::new();
     for (index, span) in spans.iter().enumerate() {
         let name = trace.name_of(span.node);
-        let its_dispute = past.dispute.as_ref().filter(|dispute| dispute.contradiction.contains(&index));
+        let its_dispute = failure.dispute.as_ref().filter(|dispute| dispute.contradiction.contains(&index));
         let (kind, text, score) = match span.kind {
             SpanKind::Fault => (StepKind::Fault, describe_fault(run, span), run.fault_score()),
             SpanKind::Exit => (StepKind::Note, format!("{name} {}", span.text), 2.0),
@@ -190,7 +190,7 @@ fn span_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
             shared.other_nodes.push(span.node);
             continue;
         }
-        let score = if span.first <= past.end { score } else { AFTER_FAILURE };
+        let score = if span.first <= failure.event { score } else { AFTER_FAILURE };
         steps.push(ReportStep {
             last: span.last.unwrap_or(trace.events.len() - 1),
             listed_at: span.listed_at(),
@@ -229,7 +229,7 @@ pub(super) fn describe_fault(run: &ParsedRun<'_>, span: &Span) -> String {
 fn linearization(run: &ParsedRun<'_>) -> BTreeMap<usize, (usize, usize)> {
     let mut positions = BTreeMap::new();
     let mut latest_call = 0;
-    for (number, &span) in run.past.dispute.iter().flat_map(|dispute| &dispute.order).enumerate() {
+    for (number, &span) in run.failure.dispute.iter().flat_map(|dispute| &dispute.order).enumerate() {
         latest_call = run.spans[span].first.max(latest_call);
         positions.insert(span, (number + 1, latest_call));
     }
@@ -283,7 +283,7 @@ fn note_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         *first_words.entry(first_word(text)).or_default() += 1;
     }
     let of_witness = words_with_digits(run.violation.map_or("", |violation| &violation.witness));
-    let on_chain: BTreeSet<usize> = run.past.chain.iter().copied().collect();
+    let on_chain: BTreeSet<usize> = run.failure.chain.iter().copied().collect();
     let mut steps = Vec::new();
     for (number, (index, text)) in notes.iter().enumerate() {
         let event = &trace.events[*index];
@@ -324,9 +324,9 @@ fn without_date(line: &str) -> &str {
 
 /// Returns the test's direct calls into a node that led to the violation. They are not messages.
 fn calls_of_the_test(run: &ParsedRun<'_>) -> Vec<ReportStep> {
-    let ParsedRun { trace, past, messages, .. } = run;
+    let ParsedRun { trace, failure, messages, .. } = run;
     let mut steps = Vec::new();
-    for pair in past.chain.windows(2) {
+    for pair in failure.chain.windows(2) {
         let (last, first) = (pair[0], pair[1]);
         let (caller, callee) = (&trace.events[first], &trace.events[last]);
         let is_call = [caller.kind, callee.kind] == [EventKind::Run; 2]

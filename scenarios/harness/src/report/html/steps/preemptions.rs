@@ -21,12 +21,11 @@ pub(super) fn preemption_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         }
     }
     let are_needed = run.is_shrunk && steps.len() <= FEW;
-    // The last preemptions can explain the crash of one program. In a cluster with clients, the cause is usually much
-    // earlier.
-    if !are_needed && run.spans.iter().any(|span| span.client.is_some()) {
+    // The last preemptions can explain the crash of one program. With clients, the cause is usually much earlier.
+    if !are_needed && run.spans.iter().any(|span| span.is_operation()) {
         return steps;
     }
-    let before_end = steps.iter_mut().rev().filter(|step| step.first <= run.past.end);
+    let before_end = steps.iter_mut().rev().filter(|step| step.first <= run.failure.event);
     let (count, score) = if are_needed { (FEW, NEEDED_FAULT) } else { (RECENT, FAULT) };
     for step in before_end.take(count) {
         step.score = score;

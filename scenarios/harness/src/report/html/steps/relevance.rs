@@ -24,7 +24,7 @@ const LATEST: usize = 16;
 
 /// Changes the scores of steps, which are in the order of their first events.
 pub(super) fn rescore(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
-    let end = steps.partition_point(|step| step.first <= run.past.end);
+    let end = steps.partition_point(|step| step.first <= run.failure.event);
     let (steps, later) = steps.split_at_mut(end);
     for step in later.iter_mut() {
         step.score = step.score.min(AFTER_FAILURE);
@@ -106,11 +106,11 @@ fn raise_operands(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
 
 /// Raises the steps that the contradicting operations caused, especially those shortly before their answers.
 fn raise_effects_of_operations(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
-    let Some(dispute) = &run.past.dispute else { return };
+    let Some(dispute) = &run.failure.dispute else { return };
     for span in dispute.contradiction.iter().take(MAX_OPERATIONS).map(|span| &run.spans[*span]) {
         // The client's sends during the operation, and all that follows from them.
         let mut effects = BTreeSet::new();
-        for index in span.first..=span.last.unwrap_or(run.past.end) {
+        for index in span.first..=span.last.unwrap_or(run.failure.event) {
             let event = &run.trace.events[index];
             let is_request = event.node == span.node && event.kind == EventKind::Send;
             if is_request || event.cause.is_some_and(|cause| effects.contains(&cause)) {
@@ -129,7 +129,7 @@ fn raise_effects_of_operations(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
 
 /// Raises the last log lines, disk operations and messages of the node that made the wrong decision.
 fn raise_node_at_fault(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
-    let node = run.past.decided_by;
+    let node = run.failure.decided_by;
     if run.violation.is_none() || node == TEST_NODE {
         return;
     }
@@ -151,14 +151,15 @@ fn raise_node_at_fault(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
 /// Raises what has truncated, replaced or deleted a file that the failing node then reads.
 fn raise_discards(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     // A violated history is explained by its operations instead.
-    if run.past.dispute.is_some() {
+    if run.failure.dispute.is_some() {
         return;
     }
     let Some(violation) = run.violation else { return };
-    let files = FileActivity::of(run.trace, run.past.node, run.past.end);
+    let files = FileActivity::of(run.trace, run.failure.node, run.failure.event);
     let reads = files.suspect_reads(&violation.witness);
     for discard in reads.into_iter().filter_map(|op| files.last_discard(op)) {
-        for step in steps.iter_mut().filter(|step| step.kind == StepKind::Disk && step.node == run.past.node)
+        for step in
+            steps.iter_mut().filter(|step| step.kind == StepKind::Disk && step.node == run.failure.node)
         {
             if (step.first..=step.last).contains(&discard.event) {
                 step.score += 8.0;
@@ -209,7 +210,8 @@ fn raise_writes_of_lost_files(steps: &mut [ReportStep]) {
 
 /// Lowers what a later step repeats, and faults of which there are many.
 fn lower_repetitions(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
-    let is_on_chain = |node: usize| run.past.chain.iter().any(|event| run.trace.events[*event].node == node);
+    let is_on_chain =
+        |node: usize| run.failure.chain.iter().any(|event| run.trace.events[*event].node == node);
     // What the later steps have shown, since the loop runs backwards.
     let mut texts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let mut faults: BTreeMap<&str, usize> = BTreeMap::new();

@@ -8,7 +8,7 @@ use crate::report::html::{Span, TracedMessage};
 /// The score of the steps that show a retry: above that of the operations that contradict each other.
 const SCORE: f64 = 20.0;
 
-/// Finds the latest retried request that contains one of `witness_values`, the values in the witness. Adds a remark to both
+/// Finds the latest retried request that contains one of the values in the witness. Adds a remark to both
 /// attempts, and raises their scores and those of the disk writes that followed them.
 pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], witness_values: &[&str]) {
     let is_about_value = |span: &&Span| {
@@ -64,11 +64,9 @@ fn find_retry<'a>(
         let payload = payload(request_of(step));
         witness_values.iter().copied().find(|value| values(&payload).contains(value))
     };
-    let attempts: Vec<usize> = (begin..end)
-        .filter(|&step| {
-            steps[step].kind == StepKind::Message && steps[step].node == span.node && value_in(step).is_some()
-        })
-        .collect();
+    let is_request = |step: &ReportStep| step.kind == StepKind::Message && step.node == span.node;
+    let attempts: Vec<_> =
+        (begin..end).filter(|&step| is_request(&steps[step]) && value_in(step).is_some()).collect();
     let last = *attempts.iter().rfind(|step| request_of(**step).arrived.is_some())?;
     let retry = request_of(last);
     for pair in attempts.windows(2).filter(|pair| pair[0] < last) {

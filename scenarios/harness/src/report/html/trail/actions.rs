@@ -58,7 +58,7 @@ type Flow = [NodePort; 2];
 /// Returns all output of the nodes up to the failure: first the network messages, then the log entries.
 pub(super) fn node_outputs(run: &ParsedRun<'_>, logs: &[LogEntry]) -> Vec<NodeOutput> {
     let mut outputs = reassemble_messages(run);
-    for entry in logs.iter().filter(|entry| entry.event <= run.past.end) {
+    for entry in logs.iter().filter(|entry| entry.event <= run.failure.event) {
         let mut text = entry.message.clone();
         // For a JSON log entry, include the raw line, because ids may be in fields other than the message.
         if entry.lines[0].starts_with('{') && !text.starts_with('{') {
@@ -84,7 +84,7 @@ fn reassemble_messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
     let mut lost: BTreeMap<(Flow, u64), usize> = BTreeMap::new();
     // The side of a connection that sends data first is assumed to be the client.
     let mut client_flows = BTreeSet::new();
-    for segment in run.messages.all.iter().filter(|msg| msg.sent <= run.past.end && !msg.is_copy) {
+    for segment in run.messages.all.iter().filter(|msg| msg.sent <= run.failure.event && !msg.is_copy) {
         if !matches!(segment.role, MessageRole::Data | MessageRole::Resent | MessageRole::Reset) {
             continue;
         }

@@ -50,8 +50,7 @@ enum DiskChange {
 }
 
 impl<'a> ValueCopies<'a> {
-    /// Collects the matches from `since` on, the time at which the value was written. An earlier match is a
-    /// coincidence.
+    /// Collects the matches from the time `since` on, at which the value was written. Earlier ones are coincidences.
     pub(super) fn of(run: &'a ParsedRun<'a>, name: &'a str, since: u64) -> ValueCopies<'a> {
         let is_early = |file: &&ValueMatch| run.trace.at(file.event) < since.saturating_sub(HISTORY_LEAD);
         let all = &run.trace.value_matches;
@@ -73,8 +72,7 @@ impl<'a> ValueCopies<'a> {
         files
     }
 
-    /// Describes which nodes have a copy at an event, and whether it is durable. Returns `None` if the value was never
-    /// found in any file.
+    /// Says which nodes have a copy at an event, and whether it is durable, unless no file ever had the value.
     pub(super) fn describe_durability(&self, event: usize, servers: &BTreeSet<usize>) -> Option<String> {
         self.files.first()?;
         let (mut durable, mut volatile, mut received) = (Vec::new(), Vec::new(), Vec::new());

@@ -56,7 +56,7 @@ pub(in crate::report) fn disputed_trail(
     logs: &[LogEntry],
     outcome: Option<&RunResult>,
 ) -> Option<Trail> {
-    // Do not use `run.past.dispute`, which is `None` if the report is about another failure than the history.
+    // Do not use `run.failure.dispute`, which is `None` if the report is about another failure than the history.
     let dispute = &LocatedDispute::of(run.trace, run.spans)?;
     let value = dispute.evidence.disputed.as_ref();
     let name = value.map(|value| cut(&with_aliases(&value.value), 40)).unwrap_or_default();
@@ -136,9 +136,9 @@ fn is_related_to_failure(run: &ParsedRun<'_>, value: Option<&DisputedValue>, rem
     let is_in_witness = |value: &DisputedValue| {
         run.violation.is_some_and(|violation| values::find(&violation.witness, &value.value).is_some())
     };
-    run.past.dispute.is_some()
+    run.failure.dispute.is_some()
         || value.is_some_and(|value| value.is_distinctive && is_in_witness(value))
-        || removals.iter().any(|row| row.node == run.past.node)
+        || removals.iter().any(|row| row.node == run.failure.node)
 }
 
 fn title(run: &ParsedRun<'_>, disputed: Option<&DisputedValue>, name: &str) -> String {
@@ -152,7 +152,7 @@ fn title(run: &ParsedRun<'_>, disputed: Option<&DisputedValue>, name: &str) -> S
         Some(_) => format!("What happened to the value {name}"),
         None => "The operations that contradict each other".to_owned(),
     };
-    if run.past.dispute.is_some() { title } else { format!("The history is wrong too. {title}") }
+    if run.failure.dispute.is_some() { title } else { format!("The history is wrong too. {title}") }
 }
 
 /// Returns all rows, beginning with those that are shown. After their reserved rows, the groups take turns.
@@ -203,9 +203,8 @@ fn join_steps(run: &ParsedRun<'_>, mut steps: Vec<Row>, barriers: &BTreeSet<usiz
 
 fn warning_near(logs: &[LogEntry], row: &Row) -> Option<String> {
     let near = logs.iter().filter(|entry| entry.node == row.node && entry.at.abs_diff(row.at) <= NEAR);
-    near.filter(|entry| key_lines::may_report_loss(entry))
-        .min_by_key(|entry| entry.at.abs_diff(row.at))
-        .map(quoted)
+    let warnings = near.filter(|entry| key_lines::may_report_loss(entry));
+    warnings.min_by_key(|entry| entry.at.abs_diff(row.at)).map(quoted)
 }
 
 fn quoted(entry: &LogEntry) -> String {

@@ -1,5 +1,4 @@
-//! Finds the events that may explain why a read returned one value twice, for the table that follows that value in a
-//! report.
+//! Builds a report's rows for the events that may explain why a read returned one value twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,7 +92,7 @@ fn second_writes(run: &ParsedRun<'_>, copies: &ValueCopies<'_>) -> Vec<Row> {
 fn restarts_with_two_files(run: &ParsedRun<'_>, copies: &ValueCopies<'_>) -> impl Iterator<Item = Row> {
     let mut rows = BTreeMap::new();
     for (event, &TraceEvent { node, .. }) in run.trace.of_kind(EventKind::Node) {
-        if event < run.past.end
+        if event < run.failure.event
             && run.trace.detail(event).what == "restart"
             && let [one, other, ..] = copies.files_at(node, event).into_values().collect::<Vec<_>>()[..]
         {

@@ -42,7 +42,7 @@ pub(in crate::report) fn ending_trail(
         FailureSignature::Exit { .. } => !is_failure_of_client(run, &identities),
         _ => false,
     };
-    let failed = run.past.node;
+    let failed = run.failure.node;
     if !is_of_program || failed == TEST_NODE || outcome.profile == StoryKind::Command {
         return None;
     }
@@ -56,17 +56,17 @@ pub(in crate::report) fn ending_trail(
     rows.extend(stops.into_iter().take(STOPS).flat_map(|stop| stop.rows));
     for server in &servers {
         if server.node == failed {
-            rows.extend(server.last_lines(run.past.end, OWN_LINES));
+            rows.extend(server.last_lines(run.failure.event, OWN_LINES));
             rows.extend(server.steps_before_failure());
         } else {
-            rows.extend(server.last_lines(run.past.end, OTHER_LINES));
+            rows.extend(server.last_lines(run.failure.event, OTHER_LINES));
         }
     }
     rows.order_by_key(|row| row.event);
     let mut seen = BTreeSet::new();
     rows.retain(|row| seen.insert((row.event, row.text.clone())));
     let place = stack(run).map(|frames| format!(" in {frames}")).unwrap_or_default();
-    rows.push(Row::new(run, run.past.end, failed, RowRank::Contradiction, format!("fails{place}")));
+    rows.push(Row::new(run, run.failure.event, failed, RowRank::Contradiction, format!("fails{place}")));
     Some(Trail {
         subject: TrailSubject::Ending,
         title: Some(format!("What led to the failure on {}", run.trace.name_of(failed))),
@@ -101,18 +101,18 @@ fn small_faults(run: &ParsedRun<'_>) -> Vec<Row> {
             rows.push(Row::new(run, index, event.node, RowRank::Notable, trace.detail(index).message.into()));
         }
     }
-    rows.retain(|row| row.event <= run.past.end);
+    rows.retain(|row| row.event <= run.failure.event);
     rows
 }
 
 /// Describes the stack of the failing thread, the innermost function first.
 fn stack(run: &ParsedRun<'_>) -> Option<String> {
-    let ParsedRun { trace, past, .. } = run;
+    let ParsedRun { trace, failure, .. } = run;
     let recent_events = |kind| {
-        let own = trace.of_kind(kind).filter(|(_, event)| event.node == past.node);
-        own.filter(|(_, event)| event.at + TOGETHER >= trace.at(past.end)).map(|(index, _)| index)
+        let own = trace.of_kind(kind).filter(|(_, event)| event.node == failure.node);
+        own.filter(|(_, event)| event.at + TOGETHER >= trace.at(failure.event)).map(|(index, _)| index)
     };
-    let stacks: Vec<_> = recent_events(EventKind::Stack).filter(|event| *event < past.end).collect();
+    let stacks: Vec<_> = recent_events(EventKind::Stack).filter(|event| *event < failure.event).collect();
     let last = *stacks.last()?;
     // A step runs one thread, so its system calls tell which of several stacks is meant.
     let call =

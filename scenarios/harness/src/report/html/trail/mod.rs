@@ -94,7 +94,7 @@ pub(super) fn is_failure_of_client(run: &ParsedRun<'_>, identities: &[FailureSig
     match identities.first() {
         Some(FailureSignature::Test { .. }) => true,
         Some(FailureSignature::Exit { .. } | FailureSignature::Assertion { .. }) => {
-            !answers.any(|msg| msg.from == run.past.node)
+            !answers.any(|msg| msg.from == run.failure.node)
         }
         _ => false,
     }
@@ -109,7 +109,7 @@ fn candidates<'a>(
 ) -> Vec<&'a str> {
     let witness = run.violation.map_or("", |violation| &violation.witness);
     let of_last_lines = || {
-        let lines = logs.iter().rev().filter(|entry| entry.node == run.past.node).take(LAST_LINES);
+        let lines = logs.iter().rev().filter(|entry| entry.node == run.failure.node).take(LAST_LINES);
         lines.flat_map(|entry| values::of_assertion(&entry.message)).collect()
     };
     let of_identity = |identity: &'a FailureSignature| match identity {
@@ -152,7 +152,7 @@ fn candidates<'a>(
 
 /// Builds the trail of `value`, unless it is mentioned too often, or only in the failing program's own log.
 fn follow(run: &ParsedRun<'_>, outputs: &[NodeOutput], value: &str) -> Option<Trail> {
-    let failed = run.past.node;
+    let failed = run.failure.node;
     let mut mentions: Vec<_> =
         outputs.iter().filter(|output| values::find(&output.text, value).is_some()).collect();
     mentions.order_by_key(|output| output.event);
@@ -161,7 +161,7 @@ fn follow(run: &ParsedRun<'_>, outputs: &[NodeOutput], value: &str) -> Option<Tr
     if !(1..=MAX_MENTIONS).contains(&mentions.len()) {
         return None;
     }
-    // Ignore the final reads when choosing which faults to suspect: they reveal that the value is wrong, but not when it
+    // Ignore the final reads when choosing the suspected faults: they reveal that the value is wrong, but not when it
     // went wrong. A read is a message to the failing client, or an answer that lists similar values too.
     let is_read = |output: &NodeOutput| {
         let Some(transfer) = output.transfer else { return false };

@@ -6,6 +6,7 @@ use super::copies::ValueCopies;
 use super::rows::{Row, RowRank};
 use crate::history::dispute::ReadEvidence;
 use crate::report::html::explained::LocatedDispute;
+use crate::report::html::trace::TraceEvent;
 use crate::report::html::words::{cut, list, time};
 use crate::report::html::{EventKind, MessageRole, ParsedRun, Span, SpanEnd, TEST_NODE, TracedMessage};
 use crate::report::with_aliases;
@@ -117,10 +118,8 @@ fn noted_server(ParsedRun { trace, .. }: &ParsedRun<'_>, span: &Span) -> Option<
     if span.outcome != SpanEnd::Returned {
         return None;
     }
-    let end = span.last?;
-    let noted = trace.events[..end]
-        .iter()
-        .rposition(|event| event.kind == EventKind::Answerer && event.node == span.node)?;
+    let is_note = |event: &TraceEvent| event.kind == EventKind::Answerer && event.node == span.node;
+    let noted = trace.events[..span.last?].iter().rposition(is_note)?;
     trace.node(&trace.detail(noted).value)
 }
 
@@ -138,8 +137,7 @@ fn reply<'a>(run: &'a ParsedRun<'_>, span: &Span, servers: &BTreeSet<usize>) -> 
             && other.last > Some(during.start)
     };
     let is_alone = run.spans.iter().filter(overlaps).count() == 1;
-    // A client on a server's node must be answered by that node. Other clients need a single open operation or a single
-    // sender.
+    // A client on a server's node must be answered by that node. Others need one open operation, or one sender.
     let is_certain = if servers.contains(&span.node) {
         last.from == span.node
     } else {
@@ -150,21 +148,19 @@ fn reply<'a>(run: &'a ParsedRun<'_>, span: &Span, servers: &BTreeSet<usize>) -> 
 
 /// Returns the first transmission of a segment, at which the server had already decided.
 fn original<'a>(run: &'a ParsedRun<'_>, message: &'a TracedMessage) -> &'a TracedMessage {
-    let segment = |msg: &TracedMessage| {
+    let resent = run.trace.detail(message.sent);
+    let is_same_segment = |msg: &TracedMessage| {
         let detail = run.trace.detail(msg.sent);
-        (detail.to_port, detail.seq)
+        (detail.to_port, detail.seq) == (resent.to_port, resent.seq)
     };
-    let is_same = |other: &&TracedMessage| {
-        other.role == MessageRole::Data
-            && (other.from, other.to) == (message.from, message.to)
-            && other.sent < message.sent
-            && segment(other) == segment(message)
-    };
-    if message.role == MessageRole::Resent {
-        run.messages.all.iter().rfind(is_same).unwrap_or(message)
-    } else {
-        message
+    if message.role != MessageRole::Resent {
+        return message;
     }
+    let mut earlier =
+        run.messages.all.iter().filter(|msg| msg.role == MessageRole::Data && msg.sent < message.sent);
+    earlier
+        .rfind(|msg| (msg.from, msg.to) == (message.from, message.to) && is_same_segment(msg))
+        .unwrap_or(message)
 }
 
 /// Says which servers the sender of a reply heard from after the request had arrived.

@@ -69,7 +69,7 @@ pub(super) enum RowRank {
     Contradiction,
 }
 
-/// Builds the rows of a value's trail in chronological order: its `mentions`, which must be in that order too, the errors
+/// Builds the rows of a value's trail in the order of time: its `mentions`, which must be in that order too, the errors
 /// that followed them, and each suspected fault with the last step before it.
 pub(super) fn rows(
     run: &ParsedRun<'_>,
@@ -96,7 +96,7 @@ pub(super) fn rows(
     // An error just after a mention is probably related, although a stack trace rarely contains the value itself.
     let mut seen_errors = BTreeSet::new();
     for error in
-        outputs.iter().filter(|output| output.level >= LogLevel::Error && output.node != run.past.node)
+        outputs.iter().filter(|output| output.level >= LogLevel::Error && output.node != run.failure.node)
     {
         let follows_mention = mentions.iter().any(|mention| {
             let gap = trace.at(error.event).abs_diff(trace.at(mention.event));
@@ -109,9 +109,8 @@ pub(super) fn rows(
     for &SuspectedFault { fault, node, .. } in suspects {
         let event_before_fault =
             |output: &NodeOutput| output.event_on(node).filter(|event| *event < fault.first);
-        let steps = outputs
-            .iter()
-            .filter(|output| output.text.len() >= MIN_STEP && event_before_fault(output).is_some());
+        let earlier = outputs.iter().filter(|output| event_before_fault(output).is_some());
+        let steps = earlier.filter(|output| output.text.len() >= MIN_STEP);
         if let Some(step) = steps.max_by_key(|output| event_before_fault(output)) {
             let row = rows.entry(step.event).or_insert_with(|| row_of(step));
             row.rank = RowRank::LastStep;

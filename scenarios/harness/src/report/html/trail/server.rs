@@ -69,12 +69,13 @@ impl<'a> ServerRows<'a> {
                 && (msg.from == node) != (msg.to == node)
                 && servers.is_superset(&[msg.from, msg.to].into())
         };
-        let is_own =
-            |entry: &&LogEntry| entry.node == node && entry.event < run.past.end && !entry.is_shown_elsewhere;
+        let is_own = |entry: &&LogEntry| {
+            entry.node == node && entry.event < run.failure.event && !entry.is_shown_elsewhere
+        };
         ServerRows {
             run,
             node,
-            files: FileActivity::of(run.trace, node, run.past.end),
+            files: FileActivity::of(run.trace, node, run.failure.event),
             logs: logs.iter().filter(is_own).collect(),
             messages: run.messages.all.iter().filter(is_with_peer).collect(),
         }
@@ -89,7 +90,7 @@ impl<'a> ServerRows<'a> {
 
     /// Returns what the failing node did last, and what had happened to the files that it was reading.
     pub(super) fn steps_before_failure(&self) -> Vec<Row> {
-        let end = self.run.past.end;
+        let end = self.run.failure.event;
         let life = self.start_before(end)..end;
         let reads = self.files.suspect_reads(self.run.violation.map_or("", |violation| &violation.witness));
         let mut rows = if reads.is_empty() { self.last_changes(&life) } else { Vec::new() };
@@ -128,7 +129,7 @@ impl<'a> ServerRows<'a> {
     pub(super) fn stops(&self) -> Vec<ServerStop> {
         let is_stop = |span: &&Span| {
             span.node == self.node
-                && self.at(span.first) < self.at(self.run.past.end)
+                && self.at(span.first) < self.at(self.run.failure.event)
                 && (span.outage == Some(OutageKind::Down) || span.kind == SpanKind::Exit)
         };
         let stops = self.run.spans.iter().rev().filter(is_stop);
@@ -138,16 +139,17 @@ impl<'a> ServerRows<'a> {
     /// Describes a stop. Returns `None` if the server never restarted, since the state of its disk then had no effect.
     fn stop(&self, span: &Span) -> Option<ServerStop> {
         let event = span.first;
-        let restart = self.starts().find(|start| (event..self.run.past.end).contains(start))?;
+        let restart = self.starts().find(|start| (event..self.run.failure.event).contains(start))?;
         let life = self.start_before(event)..event;
-        let next_life = restart..self.starts().find(|start| *start > restart).unwrap_or(self.run.past.end);
+        let next_life =
+            restart..self.starts().find(|start| *start > restart).unwrap_or(self.run.failure.event);
         let changes = self.last_changes(&life);
         let is_interrupted = changes.first().is_some_and(|last| last.at + INTERRUPTED >= self.at(event));
         let losses = self.losses(event..restart);
         let recovery: Vec<_> = self.logs.iter().filter(|entry| next_life.contains(&entry.event)).collect();
         let complaint = recovery.iter().take(RECOVERY_LINES).position(|entry| may_report_loss(entry));
-        let is_failing = self.node == self.run.past.node;
-        let is_last = next_life.end >= self.run.past.end;
+        let is_failing = self.node == self.run.failure.node;
+        let is_last = next_life.end >= self.run.failure.event;
         let signs = [is_interrupted, !losses.is_empty(), complaint.is_some(), is_failing, is_last];
 
         let mut rows = vec![match span.kind {

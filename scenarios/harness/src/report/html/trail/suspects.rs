@@ -45,17 +45,17 @@ struct BlockedMessage {
 
 fn blocked_messages(run: &ParsedRun<'_>) -> Vec<BlockedMessage> {
     let blocked = |message: &TracedMessage| {
-        let ends = [message.from, message.to];
-        match &message.lost {
+        let (event, outage) = match &message.lost {
             Some(loss) if matches!(&*loss.why, "Partition" | "CutInFlight") => {
-                Some(BlockedMessage { ends, event: loss.event, outage: OutageKind::CutOff })
+                (loss.event, OutageKind::CutOff)
             }
-            Some(loss) if !message.is_lost_at_random() => {
-                Some(BlockedMessage { ends, event: loss.event, outage: OutageKind::Down })
+            Some(loss) if !message.is_lost_at_random() => (loss.event, OutageKind::Down),
+            _ if matches!(message.role, MessageRole::Refusal | MessageRole::Reset) => {
+                (message.sent, OutageKind::Down)
             }
-            _ => matches!(message.role, MessageRole::Refusal | MessageRole::Reset)
-                .then_some(BlockedMessage { ends, event: message.sent, outage: OutageKind::Down }),
-        }
+            _ => return None,
+        };
+        Some(BlockedMessage { ends: [message.from, message.to], event, outage })
     };
     run.messages.all.iter().filter_map(blocked).collect()
 }
@@ -83,7 +83,7 @@ pub(super) fn of_value<'a>(
     };
     let blocked = blocked_messages(run);
     let suspect = |fault: &'a Span| {
-        let during = fault.first..=fault.last.unwrap_or(run.past.end);
+        let during = fault.first..=fault.last.unwrap_or(run.failure.event);
         let weight = match fault.outage {
             Some(OutageKind::Down) => ENDS_WORK,
             None if run.trace.events[fault.first].kind != EventKind::Clock => DISTURBS_WORK,

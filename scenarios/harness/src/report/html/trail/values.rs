@@ -2,8 +2,7 @@
 
 use std::cmp::Reverse;
 
-/// A number that follows one of these words is a quantity or a position (`expected 3`, `line 42`),
-/// so it is not treated as an id.
+/// A number after one of these words is a quantity or a position (`expected 3`, `line 42`), not an id.
 const BEFORE_AMOUNTS: &str = "assert got want wanted expected actual received left right of line code status \
     errno index length len count total sum than but was is be to and or not only after in at for with found \
     has have contains equal port element lost missing assertionerror error";
@@ -39,8 +38,7 @@ fn offset(text: &str, word: &str) -> usize {
 
 /// Returns the byte offset of the first occurrence of `value` as a whole word in `text`.
 pub(super) fn find(text: &str, value: &str) -> Option<usize> {
-    // A hexadecimal id of at least this length matches even without word boundaries, because
-    // adjacent bytes in binary data may look like letters.
+    // A hexadecimal id of this length needs no word boundaries, since adjacent binary data may look like letters.
     const UNAMBIGUOUS: usize = 24;
     let first = text.find(value)?;
     if is_number(value) {
