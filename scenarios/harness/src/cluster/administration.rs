@@ -1,5 +1,5 @@
-//! The methods with which a Rust cluster test declares actions, such as a compaction, and changes of members. They are
-//! registered so that the storm can start them.
+//! The methods with which a Rust cluster test declares actions, such as a compaction, and changes of members, for the
+//! storm to start. They concern the *first group*: the servers that the test has added first, and that clients talk to.
 
 use std::rc::Rc;
 
@@ -34,6 +34,7 @@ struct NamedAction {
 
 struct MemberChanges {
     rules: Membership,
+    /// Returns the user's function for one change, which then only needs the number of the server to ask.
     change: Rc<dyn Fn(Change) -> OnServer<()>>,
 }
 
@@ -122,24 +123,24 @@ impl Cluster {
         self.with_membership(rules, change)
     }
 
-    /// Validates and registers the actions and changes of members. Returns the test's weather, extended by the kinds of
-    /// faults that start them.
+    /// Registers the actions and changes of members. Returns the weather, with the kinds of faults that start them.
     pub(super) fn declare_actions(&self, servers: &[NodeId]) -> Result<Weather, String> {
-        let (Administration { actions, members, limit }, mut weather) = (&self.administration, self.weather);
-        if *limit == Some(0) {
-            return Err("`max_actions` must be at least 1".into());
+        let Administration { actions, members, limit } = &self.administration;
+        let (faults, mut weather) = (&self.stage.context().faults, self.weather);
+        match *limit {
+            Some(0) => return Err("`max_actions` must be at least 1".into()),
+            Some(limit) => faults.set_max_actions(limit),
+            None => {}
         }
-        limit.inspect(|limit| self.stage.context().faults.set_max_actions(*limit));
-        self.stage.context().faults.raise_action_timeout(self.pace.timeout);
+        faults.raise_action_timeout(self.pace.timeout);
         for (index, NamedAction { name, function }) in actions.iter().enumerate() {
             // Changes of members are actions too, so their names are taken.
-            if actions[..index].iter().any(|it| it.name == *name)
-                || members.is_some() && MemberChange::named(name).is_some()
-            {
+            let is_reserved = members.is_some() && MemberChange::named(name).is_some();
+            if is_reserved || actions[..index].iter().any(|earlier| earlier.name == *name) {
                 return Err(format!("two actions are called {name:?}"));
             }
             let perform = perform(function.clone(), servers.into());
-            self.stage.context().faults.add_action(name, Action::new(servers.into(), perform));
+            faults.add_action(name, Action::new(servers.into(), perform));
             weather = weather.with(Kind::Commands);
         }
         let Some(MemberChanges { rules, change }) = members else { return Ok(weather) };
@@ -154,17 +155,15 @@ impl Cluster {
             };
             perform(change(wanted), all.clone())
         });
-        self.stage.context().faults.set_membership(
-            *rules,
-            servers,
-            MembershipHooks { request, prepare: Rc::new(drop) },
-        );
+        // A Rust server needs no preparation before it starts as a new member.
+        faults.set_membership(*rules, servers, MembershipHooks { request, prepare: Rc::new(|_server| ()) });
         Ok(weather.with(Kind::Membership))
     }
 }
 
+/// Returns the number, from 1, by which the user's functions know a server.
 fn number(servers: &[NodeId], server: NodeId) -> u64 {
-    1 + servers.iter().position(|it| *it == server).expect("only the first group has actions") as u64
+    1 + servers.iter().position(|other| *other == server).expect("only the first group has actions") as u64
 }
 
 /// Wraps the user's function as an action, which runs on a task of its own until its timeout.

@@ -33,6 +33,7 @@ pub(super) fn on_server<T>(function: impl AsyncFn(u64) -> Result<T, OpError> + '
     })
 }
 
+/// The test's own `connect` and `call`, which all clients share. `C` is the type of a connection.
 pub(super) struct UserFunctions<C, Op, Reply> {
     connect: Connect<C>,
     call: UserCall<C, Op, Reply>,
@@ -102,6 +103,7 @@ pub(super) struct NoReply {
     pub(super) source: ErrorSource,
 }
 
+/// One client's connections, and the task on which it calls the user's functions.
 pub(super) struct Caller<C, Op, Reply> {
     functions: Rc<UserFunctions<C, Op, Reply>>,
     /// The open connections, by server.
@@ -117,18 +119,19 @@ struct ClientSession<C> {
 }
 
 impl NoReply {
-    /// Describes why a call has failed. If `error` is `None`, the call has timed out after `limit`.
-    fn new(error: Option<CallError>, limit: Duration) -> NoReply {
-        let source = error.as_ref().map_or(ErrorSource::Simulator, CallError::source);
-        let unknown = |what| NoReply { ending: OpEnding::Unknown, what, source };
-        match error.map(CallError::into_op_error) {
-            Some(OpError::Refused) => {
-                NoReply { ending: OpEnding::Failed, what: "refused the operation".into(), source }
-            }
-            Some(OpError::Unknown) => unknown("left the outcome unknown".to_owned()),
-            Some(OpError::Other(why)) => unknown(format!("failed: {why}")),
-            None => unknown(format!("did not reply within {}", span(limit))),
-        }
+    fn timeout(limit: Duration) -> NoReply {
+        let what = format!("did not reply within {}", span(limit));
+        NoReply { ending: OpEnding::Unknown, what, source: ErrorSource::Simulator }
+    }
+
+    fn of(error: CallError) -> NoReply {
+        let source = error.source();
+        let (ending, what) = match error.into_op_error() {
+            OpError::Refused => (OpEnding::Failed, "refused the operation".into()),
+            OpError::Unknown => (OpEnding::Unknown, "left the outcome unknown".into()),
+            OpError::Other(why) => (OpEnding::Unknown, format!("failed: {why}")),
+        };
+        NoReply { ending, what, source }
     }
 }
 
@@ -137,7 +140,7 @@ impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
         Caller { functions, sessions: BTreeMap::new(), latest_session: 0, worker: CallTask::default() }
     }
 
-    /// Tries an operation on one server.
+    /// Tries an operation on one server, and first connects to it if necessary. Each of the two may take `limit`.
     pub(super) async fn call(&mut self, server: u64, op: Op, limit: Duration) -> Result<Reply, NoReply> {
         let functions = self.functions.clone();
         let mut session = match self.sessions.remove(&server) {
@@ -154,20 +157,18 @@ impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
             let kept = (result.is_ok() || functions.keeps_sessions).then_some(session);
             (result, kept)
         };
-        let (result, kept) =
-            self.worker.within(limit, call).await.ok_or_else(|| NoReply::new(None, limit))?;
+        let (result, kept) = self.worker.within(limit, call).await.ok_or_else(|| NoReply::timeout(limit))?;
         self.sessions.extend(kept.map(|session| (server, session)));
-        result.map_err(|error| NoReply::new(Some(error), limit))
+        result.map_err(NoReply::of)
     }
 
     async fn connect(&mut self, server: u64, limit: Duration) -> Result<C, NoReply> {
         let connected = self.worker.within(limit, (self.functions.connect)(server)).await;
         connected.unwrap_or(Err(CallError::Prevented("timed out"))).map_err(|error| {
             let source = error.source();
-            let why = if let OpError::Other(why) = error.into_op_error() {
-                format!(": {why}")
-            } else {
-                String::new()
+            let why = match error.into_op_error() {
+                OpError::Other(why) => format!(": {why}"),
+                _ => String::new(),
             };
             NoReply { ending: OpEnding::Failed, what: format!("accepted no connection{why}"), source }
         })
@@ -188,8 +189,9 @@ impl CallTask {
         server: u64,
         limit: Duration,
     ) -> Result<T, String> {
-        let result = self.within(limit, function(server)).await.ok_or(None).and_then(|it| it.map_err(Some));
-        result.map_err(|error| NoReply::new(error.map(CallError::from), limit).what)
+        let result =
+            self.within(limit, function(server)).await.ok_or_else(|| NoReply::timeout(limit).what)?;
+        result.map_err(|error| NoReply::of(error.into()).what)
     }
 
     /// Runs `work` on the task. Returns `None` after the time `limit`.

@@ -1,6 +1,6 @@
 //! The clients of a cluster test in Rust: each passes generated operations to the user's function.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -36,18 +36,19 @@ pub(super) struct ClientSetup<C, Op, Reply> {
     pub(super) functions: Rc<UserFunctions<C, Op, Reply>>,
     /// The servers that clients talk to.
     pub(super) servers: Vec<NodeId>,
+    /// How long final reads may still wait for a replica that lags.
     pub(super) catch_up: CatchUp,
     pub(super) deadline: Duration,
 }
 
 pub(super) struct RustClient<C, Op, Reply> {
     shared: Rc<ClientSetup<C, Op, Reply>>,
-    name: String,
+    pub(super) name: String,
     /// The index of the server that it talks to.
     server: usize,
     caller: Caller<C, Op, Reply>,
     /// Why its latest operation had no reply, if it had none.
-    last_error: Rc<RefCell<Option<String>>>,
+    pub(super) last_error: Rc<RefCell<Option<String>>>,
 }
 
 impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
@@ -62,16 +63,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
         }
     }
 
-    pub(super) fn name(&self) -> &str {
-        &self.name
-    }
-
-    pub(super) fn last_error(&self) -> Rc<RefCell<Option<String>>> {
-        self.last_error.clone()
-    }
-
-    /// Repeats a read until it is answered. The storm begins when every client has had an answer, so servers need no
-    /// test of their readiness.
+    /// Repeats a read until it is answered. The storm waits for that, so servers need no test of their readiness.
     pub(super) async fn wait_for_answer(&mut self, limit: Duration) {
         let stream = self.shared.stage.world().stream("workload/probes");
         loop {
@@ -88,26 +80,20 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
     /// Sends each server a read and a write before the first fault, to find out how many serve them. Those that answer
     /// are asked again, so that two successive leaders do not count as two working servers.
     pub(super) async fn survey(&mut self, limit: Duration) {
-        let mut rng = SmallRng(0);
+        let (mut rng, limit) = (SmallRng(0), limit.min(SURVEY_TIMEOUT));
+let purpose = Purpose::Probe(ProbeLog::InHistory);
         for task in [ProbeOp::Read, ProbeOp::Write] {
             let mut working = self.members();
-            for _ in 0..2 {
+            for _round in 0..2 {
                 if working.len() < 2 {
                     break;
                 }
                 for server in std::mem::take(&mut working) {
                     let op = self.shared.workload.generator.borrow_mut().probe(&task, rng.below(u64::MAX));
+                    // `step_enabled` is false if shrinking has left this request out.
                     if let Some(op) = op
                         && self.shared.stage.step_enabled("operations/survey")
-                        && self
-                            .send(
-                                &op,
-                                Some(server),
-                                Purpose::Probe(ProbeLog::InHistory),
-                                limit.min(SURVEY_TIMEOUT),
-                            )
-                            .await
-                            .is_answer()
+                        && self.send(&op, Some(server), purpose, limit).await.is_answer()
                     {
                         working.push(server);
                     }
@@ -119,88 +105,77 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
     /// Returns the indices of the servers that clients know of. They learn of a change only when it is complete.
     fn members(&self) -> Vec<usize> {
         let (member_list, servers) = (self.shared.stage.context().faults.member_list(), &self.shared.servers);
-        (0..servers.len())
-            .filter(|at| {
-                matches!(member_list.status(servers[*at]), MemberStatus::Member | MemberStatus::Leaving)
-            })
-            .collect()
+        let is_listed =
+            |server| matches!(member_list.status(server), MemberStatus::Member | MemberStatus::Leaving);
+        (0..servers.len()).filter(|index| is_listed(servers[*index])).collect()
     }
 
-    fn move_on(&mut self) {
+    fn switch_to_next_server(&mut self) {
         let members = self.members();
         self.server = members.iter().copied().find(|at| *at > self.server).unwrap_or(members[0]);
     }
 
-    /// Performs and records an operation, on `only` one server or else on the first that does not refuse it.
+    /// Performs an operation on the server with the index `only`, or else on the first that does not refuse it. The
+    /// history gets one call and its end. The meter gets the request to each server, and then the whole operation.
     async fn send(&mut self, op: &Op, only: Option<usize>, purpose: Purpose, limit: Duration) -> OpEnding {
         let shared = self.shared.clone();
-        let (world, journal) = (shared.stage.world(), &shared.workload.journal);
+        let (world, meter, history) = (shared.stage.world(), &shared.meter, &shared.workload.history);
         let host = world.id(&self.name).expect("a client has a node");
-        let (call, called_at) = (journal.call(&self.name, op, purpose), world.now());
-        let error_source = Cell::new(ErrorSource::Program);
-        let attempt = |since, ending, error| {
-            let OperationClass { name, access, large_bytes } = journal.classify(op);
-            Attempt {
-                name,
-                access,
-                large_bytes,
-                during: since..world.now(),
-                ending,
-                error,
-                error_source: error_source.get(),
-            }
-        };
+        let (call, called_at) = (history.call(&self.name, op, purpose), world.now());
         let members = self.members();
         if !members.contains(&self.server) {
-            self.move_on();
+            self.switch_to_next_server();
         }
-        let mut left = if only.is_some() { 1 } else { members.len() };
+        let mut tries_left = if only.is_some() { 1 } else { members.len() };
+        let mut error_source = ErrorSource::Program;
         let ending = loop {
-            let (server, sent_at) = (only.unwrap_or(self.server), world.now());
-            let count = |ending, error| {
-                shared.meter.add_request_and_readiness(
-                    host,
-                    shared.servers[server],
-                    &attempt(sent_at, ending, error),
-                )
-            };
-            let result = self.caller.call(server as u64 + 1, op.clone(), limit).await;
-            journal.set_session(&call, self.caller.latest_session, purpose);
+            let index = only.unwrap_or(self.server);
+            let (server, sent_at) = (shared.servers[index], world.now());
+            let result = self.caller.call(index as u64 + 1, op.clone(), limit).await;
+            history.set_session(&call, self.caller.latest_session, purpose);
             let error = match result {
                 Ok(reply) => {
                     self.last_error.replace(None);
-                    shared.stage.context().evidence.show_answer_of(shared.servers[server]);
-                    if purpose != Purpose::Probe(ProbeLog::InTrace) {
+                    shared.stage.context().evidence.show_answer_of(server);
+                    if purpose.is_checked() {
                         shared.workload.generator.borrow_mut().note_reply(&self.name, op, &reply);
                     }
-                    let ending = journal.answer(call, op, reply, purpose);
-                    count(ending, None);
+                    let ending = history.answer(call, op, reply, purpose);
+                    let request = self.attempt(op, sent_at, ending, error_source);
+meter.add_request_and_readiness(host, server, &request);
                     break ending;
                 }
                 Err(error) => error,
             };
-            self.last_error.replace(Some(format!("server {} {}", server + 1, error.what)));
-            error_source.set(error.source);
-            count(error.ending, self.last_error.borrow().clone());
+            self.last_error.replace(Some(format!("server {} {}", index + 1, error.what)));
+            error_source = error.source;
+            let request = self.attempt(op, sent_at, error.ending, error_source);
+meter.add_request_and_readiness(host, server, &request);
             if only.is_none() {
-                self.move_on();
+                self.switch_to_next_server();
             }
-            left -= 1;
+            tries_left -= 1;
             // Only an operation that has certainly had no effect may be tried on another server.
             if error.ending != OpEnding::Failed {
                 break error.ending;
-            } else if left == 0 {
-                journal.fail(call, purpose);
+            } else if tries_left == 0 {
+                history.fail(call, purpose);
                 break OpEnding::Failed;
             }
         };
         // The failure of one chosen server says nothing about the client or the key.
         if only.is_none() || ending.is_answer() {
-            shared
-                .meter
-                .add_operation(&self.name, &attempt(called_at, ending, self.last_error.borrow().clone()));
+            meter.add_operation(&self.name, &self.attempt(op, called_at, ending, error_source));
         }
         ending
+    }
+
+    /// Describes for the meter a request or an operation that has just ended.
+    fn attempt(&self, op: &Op, since: Duration, ending: OpEnding, error_source: ErrorSource) -> Attempt {
+        let error = self.last_error.borrow().clone();
+        let OperationClass { name, access, large_bytes } = self.shared.workload.history.classify(op);
+        let during = since..self.shared.stage.world().now();
+        Attempt { name, access, large_bytes, during, ending, error, error_source }
     }
 }
 
@@ -210,7 +185,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
     fn next(&mut self, random: u64, bias: Bias) -> Op {
         // Inverting `random` keeps this choice apart from the generator's.
         if !bias.keeps_server && SmallRng(!random).percent(SWITCH_PERCENT) {
-            self.move_on();
+            self.switch_to_next_server();
         }
         self.shared.workload.generator.borrow_mut().next(&self.name, random, bias)
     }
@@ -230,7 +205,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
 
     fn should_read_again(&self, read: &Op) -> bool {
         let ClientSetup { workload, catch_up, stage, deadline, .. } = &*self.shared;
-        if !workload.generator.borrow().is_behind(&self.name, read) && !workload.journal.is_behind(&self.name)
+        if !workload.generator.borrow().is_behind(&self.name, read) && !workload.history.is_behind(&self.name)
         {
             return false;
         }
@@ -238,7 +213,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
         stage.use_fair_schedule();
         let has_time = catch_up.has_time(stage.world().now(), *deadline);
         if !has_time {
-            workload.journal.note_overdue();
+            workload.history.note_overdue();
         }
         has_time
     }
@@ -248,7 +223,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
     }
 
     fn class_of(&self, op: &Op) -> RequestClass {
-        let OperationClass { name, access, large_bytes } = self.shared.workload.journal.classify(op);
+        let OperationClass { name, access, large_bytes } = self.shared.workload.history.classify(op);
         access.class(name, large_bytes)
     }
 
@@ -266,14 +241,13 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
         let only = self.shared.servers.iter().position(|server| Some(*server) == node);
         let ending = self.send(op, only, Purpose::Probe(keep), limit).await;
         let ok = ending.is_answer();
-        let journal = &self.shared.workload.journal;
-        let step = self.shared.stage.context().is_rehearsal().then(|| RehearsalStep {
-            request: journal
-                .describe_latest(&self.name, Purpose::Probe(keep))
-                .filter(|_| ok)
-                .unwrap_or_else(|| journal.classify(op).name),
-            answer: self.last_error.borrow().clone().unwrap_or_default(),
-            ok,
+        let history = &self.shared.workload.history;
+        let step = self.shared.stage.context().is_rehearsal().then(|| {
+            let request = match history.describe_latest(&self.name, Purpose::Probe(keep)) {
+                Some(with_reply) if ok => with_reply,
+                _ => history.classify(op).name,
+            };
+            RehearsalStep { request, answer: self.last_error.borrow().clone().unwrap_or_default(), ok }
         });
         ProbeEnd { ending, step }
     }

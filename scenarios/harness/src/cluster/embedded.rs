@@ -1,5 +1,6 @@
 //! Libraries without a server: the user's functions run in the process of a node, against its handle.
-//! A Rust test chooses this with `Cluster::embedded`.
+//! A Rust test chooses this with `Cluster::embedded`. This file is the caller's side: it puts each call into the queue
+//! of the process, its *inbox*, and waits for the reply. `library.rs` is the side of the process.
 
 use std::fmt::Debug;
 use std::future::pending;
@@ -192,20 +193,21 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
             let _running = RunningOp::begin(operations);
             call(handle, op).await
         });
-        let (access, observer) = (self.access.clone(), self.access.clone());
-        let opener = access.clone();
+        let (access, observer, opener) = (self.access.clone(), self.access.clone(), self.access.clone());
         // A session ends with its process.
         let connect = async move |server| opener.connect(server);
         let call = async move |link: &mut LibraryLink<H>, op| {
             let op = CountedOp { op, operations: link.inbox.operations.clone() };
-            access.call(link, call.clone(), op, access.stage.context().faults.abandons_calls()).await
+            let is_cancellable = access.stage.context().faults.abandons_calls();
+            access.call(link, call.clone(), op, is_cancellable).await
         };
         let pending_call = Rc::new(move || observer.pending_call());
         let has_peers = self.stage.world().all_nodes().count() > 1;
         let connections = if has_peers { ConnectionMode::Stateless } else { ConnectionMode::LoneLibrary };
         let weather = self.effective_weather(has_peers);
         let cluster = Cluster { connections, weather, pending_call, ..self.with_access(Remote) };
-        super::run::run(cluster, workload, UserFunctions::new(connect, call, false)).await;
+        let keeps_sessions = false;
+        super::run::run(cluster, workload, UserFunctions::new(connect, call, keeps_sessions)).await;
     }
 
     /// Adds graceful restarts if the test has a `close`, and removes network faults if there is only one node.
@@ -214,11 +216,9 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         let weather = if closes { self.weather.with(Kind::Restarts) } else { self.weather };
         let local = NETWORK_FAULTS.into_iter().fold(weather, Weather::without);
         // If only faults of the network were asked for, they stay, so that the result says that nothing was tested.
-        if has_peers || !local.has_faults() || !self.stage.context().switches().skips_unused_network {
-            weather
-        } else {
-            local
-        }
+        let omits_network =
+            !has_peers && local.has_faults() && self.stage.context().switches().skips_unused_network;
+        if omits_network { local } else { weather }
     }
 }
 
@@ -281,10 +281,13 @@ impl<H: Send + Sync + 'static> Embedded<H> {
         let function = Arc::new(function);
         async move |server, argument| {
             let link = self.connect(server).map_err(CallError::into_op_error)?;
-            self.call(&link, function.clone(), argument, false).await.map_err(CallError::into_op_error)
+            let is_cancellable = false;
+            let result = self.call(&link, function.clone(), argument, is_cancellable).await;
+result.map_err(CallError::into_op_error)
         }
     }
 
+    /// Returns a node in whose process an operation still runs.
     fn pending_call(&self) -> Option<NodeId> {
         let mut links = (1..=self.nodes.len() as u64).filter_map(|server| self.connect(server).ok());
         links.find(|link| link.inbox.operations.load(Relaxed) > 0).map(|link| link.node)
@@ -306,7 +309,8 @@ impl<H: Send + Sync + 'static> Embedded<H> {
         is_cancellable: bool,
     ) -> Result<T, CallError> {
         let (world, node) = (self.stage.world(), link.node);
-        let (called_at, (sender, mut reply)) = (world.now(), oneshot::channel());
+        let called_at = world.now();
+        let (sender, mut reply) = oneshot::channel();
         let (cancel, cancelled) = oneshot::channel::<()>();
         let _cancels = is_cancellable.then(|| CancelOnDrop { world, link, cancel: Some(cancel) });
         let job: LibraryCall<H> = Box::new(move |handle| {
@@ -334,7 +338,7 @@ impl<H: Send + Sync + 'static> Embedded<H> {
                     && world.had_disk_fault(node)
                     && self.stage.context().faults.fault_of(node).is_none() =>
             {
-                super::run::restart(world, node);
+                super::supervisor::restart(world, node);
             }
             Err(_) => {}
         }

@@ -28,8 +28,7 @@ pub(super) struct CallQueue<H> {
     pub(super) start: u64,
     /// The number of operations that have begun in this process and have not returned.
     pub(super) operations: Arc<AtomicU64>,
-    /// The sender of calls. It is never dropped, because that would wake the runtime of a process that may have
-    /// crashed.
+    /// The sender of calls. Dropping it would wake the runtime of a process that may have crashed.
     pub(super) jobs: ManuallyDrop<mpsc::UnboundedSender<LibraryCall<H>>>,
 }
 
@@ -52,7 +51,8 @@ impl<H: Send + Sync + 'static> Library<H> {
         guard::unguarded(|| act(&mut self.inboxes.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
-    /// Runs the process of one node until it is asked to stop.
+    /// Runs the process of one node: opens the handle, publishes a queue, and gives each call in it a thread. At the
+    /// stop signal, it lets the calls finish and closes the handle.
     pub(super) async fn serve(
         self: Arc<Self>,
         host: &str,

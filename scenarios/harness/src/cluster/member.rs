@@ -49,7 +49,7 @@ impl Server for RustServer {
     }
 }
 
-/// Returns the servers of all groups.
+/// Returns the servers of all groups, or an error if the test has declared a name as `idle` that none of them has.
 pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> {
     let (mut members, mut unknown) = (Vec::<Rc<dyn Server>>::new(), cluster.idle.clone());
     let timeout = cluster.pace.timeout.max(FINAL_TIMEOUT);
@@ -59,19 +59,21 @@ pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> 
             unknown.retain(|name| !names.contains(name));
             let may_be_idle = names.iter().any(|name| cluster.idle.contains(name));
             // Only the first group is checked for convergence.
-            let state = cluster.state.clone().filter(|_| index == 0);
+            let state = if index == 0 { cluster.state.clone() } else { None };
+            let (group, has_static_state) = (group.name.clone(), cluster.has_static_state);
             members.push(Rc::new(RustServer {
                 id,
-                group: group.name.clone(),
+                group,
                 may_be_idle,
                 number,
                 state,
-                has_static_state: cluster.has_static_state,
+                has_static_state,
                 timeout,
             }));
         }
     }
-    unknown
-        .first()
-        .map_or(Ok(members), |name| Err(format!("`idle` names {name:?}, which is no server or group")))
+    match unknown.first() {
+        Some(name) => Err(format!("`idle` names {name:?}, which is no server or group")),
+        None => Ok(members),
+    }
 }

@@ -13,10 +13,12 @@ mod embedded;
 pub(crate) mod engine;
 mod invariant;
 mod library;
+mod log_lines;
 mod member;
 mod run;
 pub(crate) mod run_history;
 mod settings;
+mod supervisor;
 pub(crate) mod workload;
 
 use std::cell::RefCell;
@@ -49,8 +51,7 @@ pub use crate::workloads::store::{Feature, StoreOp, StoreReply};
 pub use crate::workloads::transactions::TxnOp;
 use crate::{Stage, Weather};
 
-/// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start
-/// at once.
+/// The default time between the storm and the final reads. A story file's is longer, since its nodes start slowly.
 const RECOVERY: Duration = Duration::from_secs(1);
 
 /// The claim that is reported as violated if the test itself is set up wrongly.
@@ -169,7 +170,7 @@ impl<A> Cluster<A> {
         Box<dyn Fn() -> T + Send + Sync>: Main<Kind>,
     {
         let world = self.stage.world();
-        self.numbered(name, count, &|name, number| {
+        self.start_group(name, count, &|name, number| {
             let main = main.clone();
             let main: Box<dyn Fn() -> T + Send + Sync> = Box::new(move || main(number));
             world.process(name, main)
@@ -191,7 +192,7 @@ impl<A> Cluster<A> {
         F: Future<Output: IntoExit> + 'static,
     {
         let (world, main) = (self.stage.world(), Rc::new(main));
-        self.numbered(name, count, &|name, number| {
+        self.start_group(name, count, &|name, number| {
             let main = main.clone();
             world.node(name, move || main(number))
         })
@@ -209,7 +210,7 @@ impl<A> Cluster<A> {
     #[track_caller]
     pub fn executables(self, name: &str, count: u64, program: impl Fn(u64) -> Program) -> Self {
         let world = self.stage.world();
-        self.numbered(name, count, &|name, number| world.exec(name, program(number)))
+        self.start_group(name, count, &|name, number| world.exec(name, program(number)))
     }
 
     /// Adds a group of nodes that the story has started itself. They are numbered from 1 in this order.
@@ -224,58 +225,37 @@ impl<A> Cluster<A> {
     /// # }
     /// ```
     pub fn servers(mut self, name: &str, nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        self.groups.push(ServerGroup { name: name.to_owned(), nodes: Vec::from_iter(nodes) });
+        self.groups.push(ServerGroup { name: name.to_owned(), nodes: nodes.into_iter().collect() });
         self
     }
 
-    fn numbered(self, name: &str, count: u64, start: &dyn Fn(&str, u64) -> NodeId) -> Self {
+    fn start_group(self, name: &str, count: u64, start: &dyn Fn(&str, u64) -> NodeId) -> Self {
         self.servers(name, (1..=count).map(|number| start(&format!("{name}{number}"), number)))
     }
 
+    /// Changes the type parameter, which decides whether the user's functions get a server's number or a handle.
     fn with_access<B>(self, access: B) -> Cluster<B> {
-        let Cluster {
-            stage,
-            groups,
-            weather,
-            clients,
-            pace,
-            recovery,
-            deadline,
-            progress,
-            leader_line,
-            invariants,
-            strictness,
-            has_static_state,
-            pending_call,
-            idle,
-            connections,
-            keeps_sessions,
-            setup,
-            state,
-            administration,
-            ..
-        } = self;
         Cluster {
             access,
-            stage,
-            groups,
-            weather,
-            clients,
-            pace,
-            recovery,
-            deadline,
-            progress,
-            leader_line,
-            invariants,
-            strictness,
-            has_static_state,
-            pending_call,
-            idle,
-            connections,
-            keeps_sessions,
-            setup,
-            state,
-            administration,
+            stage: self.stage,
+            groups: self.groups,
+            weather: self.weather,
+            clients: self.clients,
+            pace: self.pace,
+            recovery: self.recovery,
+            deadline: self.deadline,
+            progress: self.progress,
+            leader_line: self.leader_line,
+            invariants: self.invariants,
+            strictness: self.strictness,
+            has_static_state: self.has_static_state,
+            pending_call: self.pending_call,
+            idle: self.idle,
+            connections: self.connections,
+            keeps_sessions: self.keeps_sessions,
+            setup: self.setup,
+            state: self.state,
+            administration: self.administration,
         }
     }
 

@@ -1,7 +1,6 @@
-//! Performs `Cluster::run`: validates a Rust cluster test, starts its clients, and hands them to the phases that it
-//! shares with story files.
+//! Performs `Cluster::run`: starts the clients of a Rust cluster test, and hands them to the phases in `engine/`.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,15 +9,17 @@ use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{LocalBoxFuture, join, join_all};
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World, activity, task};
+use stormglass_sim::{NodeId, task};
 
 use super::caller::{CallTask, OnServer, UserFunctions};
 use super::client::{ClientSetup, RustClient};
 use super::engine::{
-    self, CatchUp, ClusterFrontEnd, Driver, FINAL_TIMEOUT, InvariantMonitor, OpMeter, OpSource, Pace,
-    Participants, PendingCall, PhasePlan, Phases, ProbeLog, RESTART, Server, SpikeLimits,
+    CatchUp, ClusterFrontEnd, Driver, FINAL_TIMEOUT, InvariantMonitor, OpMeter, OpSource, OpWeights, Pace,
+    Participants, PendingCall, PhasePlan, Phases, ProbeLog, RESTART, Server, SpikeLimits, StartedClient,
 };
+use super::log_lines::watch_lines;
 use super::member::members;
+use super::supervisor::{ending_of, supervise};
 use super::workload::{CheckMethod, SharedTally, Workload};
 use super::{Cluster, ConnectionMode};
 use crate::history::Level;
@@ -36,27 +37,25 @@ const ENGINE_OPERATIONS: u64 = 1200;
 /// How long servers are assumed to form their cluster by themselves.
 const FORMING: Duration = Duration::from_secs(1);
 
-/// The interval at which servers that have ended after a disk error are started again.
-const SUPERVISOR_INTERVAL: Duration = Duration::from_secs(1);
-
+/// Validates the test, runs its setup, starts the clients, and then passes through the phases.
 pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     cluster: Cluster,
     workload: Workload<Op, Reply>,
     functions: UserFunctions<C, Op, Reply>,
 ) {
+    let stage = &cluster.stage;
     // From edition 3 on, written values are long and unique, so that a report can follow them.
-    let is_distinctive = cluster.stage.context().edition().has_strict_defaults;
+    let is_distinctive = stage.context().edition().has_strict_defaults;
     let workload = if is_distinctive { workload.distinctive_values() } else { workload };
-    let mut test = or_end(&cluster.stage, ClusterTest::new(&cluster, plan(&cluster, &workload))).await;
-    test.may_block = workload.may_block;
-    let workload =
-        or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
-            .await;
+    let mut test =
+        or_end(stage, ClusterTest::new(&cluster, plan(&cluster, &workload), workload.may_block)).await;
+    let checks_convergence = cluster.state.is_some();
+    let workload = or_end(stage, workload.start(stage, test.tally.clone(), checks_convergence)).await;
     // Clients that exist already are the story's own, such as an administrator. The run awaits them separately.
-    cluster.stage.context().clients.note_story_clients();
+    stage.context().clients.note_story_clients();
     test.form_cluster(&cluster.setup).await;
     let shared = Rc::new(ClientSetup {
-        stage: test.stage.clone(),
+        stage: stage.clone(),
         meter: test.meter.clone(),
         workload,
         functions: Rc::new(functions),
@@ -65,40 +64,18 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
         servers: test.reachable_servers.clone(),
     });
     for number in 1..=test.client_count {
-        // The clients do not need each other, so `shrink` may leave out all but the first.
-        let takes_part = number == 1 || test.stage.step_enabled("clients");
-        let mut client = RustClient::new(&shared, number);
-        let name = client.name().to_owned();
-        test.last_errors.borrow_mut().push(LastError { client: name.clone(), text: client.last_error() });
-        let (driver, pace) = (test.driver.clone(), test.pace);
-        let (is_served, first_answer) = oneshot::channel();
-        let work = async move {
-            if takes_part {
-                client.wait_for_answer(pace.timeout).await;
-                // One client asks each server, to learn how many of them work without faults.
-                if number == 1 {
-                    client.survey(pace.timeout).await;
-                }
-                _ = is_served.send(());
-                let name = client.name().to_owned();
-                let orders = driver.operate(&name, &mut client, pace).await;
-                driver.finish(&name, &mut client, pace, orders).await;
-            }
-        };
-        test.add_client(name, Box::pin(work), first_answer);
+        test.start_client(&shared, number);
     }
     test.has_large_values = shared.workload.generator.borrow().has_large_values();
-    let asked = shared.clone();
-    test.kinds = Box::new(move || asked.workload.generator.borrow().kinds());
-    let checked = shared.clone();
-    test.is_history_valid = Box::new(move || checked.workload.journal.is_valid());
-    let reopened = shared.clone();
+    let (for_kinds, for_check, for_reopening) = (shared.clone(), shared.clone(), shared.clone());
+    test.kinds = Box::new(move || for_kinds.workload.generator.borrow().kinds());
+    test.is_history_valid = Box::new(move || for_check.workload.history.is_valid());
     test.reopen_history = Box::new(move || {
-        reopened.workload.journal.reopen();
-        reopened.catch_up.reset();
+        for_reopening.workload.history.reopen();
+        for_reopening.catch_up.reset();
     });
     test.run().await;
-    shared.workload.journal.record_end();
+    shared.workload.history.record_end();
 }
 
 fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePlan {
@@ -113,14 +90,15 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePl
         }
         _ => Some(SpikeLimits::DEFAULT),
     };
+    let (_, longest_storm) = cluster.weather.lasts;
     let servers = cluster.groups.first().map_or(0, |group| group.nodes.len());
     PhasePlan {
-        storm: cluster.weather.lasts.1,
+        storm: longest_storm,
         expects_faults: cluster.weather.has_faults(),
         recovery: cluster.recovery,
         deadline: cluster.deadline,
         progress: cluster.progress,
-        weights: engine::OpWeights::default(),
+        weights: OpWeights::default(),
         spikes: spikes.map(|limits| limits.for_servers(servers, &cluster.stage)),
         // The weaker levels compare the final reads of the clients.
         // With several groups, the first may be a proxy that sends each client to another replica.
@@ -151,7 +129,7 @@ struct LastError {
     text: Rc<RefCell<Option<String>>>,
 }
 
-/// The parts of a run that do not depend on the types of the workload.
+/// A run without the types of its workload. `run` sets the closures, which reach the workload, after the setup.
 struct ClusterTest {
     stage: Stage,
     phases: Rc<Phases>,
@@ -164,7 +142,8 @@ struct ClusterTest {
     /// The servers that clients talk to, which are those of the first group.
     reachable_servers: Vec<NodeId>,
     client_count: u64,
-    clients: Vec<engine::StartedClient>,
+    clients: Vec<StartedClient>,
+    /// For each client, a signal that the cluster has answered it, so that the storm may begin.
     first_answers: Vec<oneshot::Receiver<()>>,
     last_errors: Rc<RefCell<Vec<LastError>>>,
     monitors: Rc<[InvariantMonitor]>,
@@ -179,7 +158,7 @@ struct ClusterTest {
 }
 
 impl ClusterTest {
-    fn new(cluster: &Cluster, plan: PhasePlan) -> Result<Self, String> {
+    fn new(cluster: &Cluster, plan: PhasePlan, may_block: bool) -> Result<Self, String> {
         let Cluster { stage, groups, pace, leader_line, .. } = cluster;
         if !stage.context().setup.story.edition.has_cluster_tests {
             return Err(
@@ -203,7 +182,12 @@ impl ClusterTest {
             cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
         let servers = members(cluster)?;
         if !monitors.is_empty() || leader_line.is_some() {
-            watch_lines(stage, servers.iter().map(|it| it.id()).collect(), monitors.clone(), *leader_line);
+            watch_lines(
+                stage,
+                servers.iter().map(|server| server.id()).collect(),
+                monitors.clone(),
+                *leader_line,
+            );
         }
         let plan = PhasePlan { expects_faults: weather.has_faults(), ..plan };
         let (tally, last_errors) = (SharedTally::default(), Rc::<RefCell<Vec<LastError>>>::default());
@@ -230,7 +214,7 @@ impl ClusterTest {
             reopen_history: Box::new(|| ()),
             kinds: Box::new(Vec::new),
             pending_call: cluster.pending_call.clone(),
-            may_block: true,
+            may_block,
             has_large_values: false,
         })
     }
@@ -239,7 +223,7 @@ impl ClusterTest {
     async fn form_cluster(&self, steps: &[OnServer<()>]) {
         let setup = async {
             for step in steps {
-                self.set_up(step).await;
+                self.retry_setup_step(step).await;
             }
         };
         let faults = &self.stage.context().faults;
@@ -254,15 +238,14 @@ impl ClusterTest {
     }
 
     /// Tries a step of the setup on one server after the other, until it succeeds.
-    async fn set_up(&self, step: &OnServer<()>) {
+    async fn retry_setup_step(&self, step: &OnServer<()>) {
         self.stage.context().clients.assign_roles(&self.server_nodes(), &[]);
         let errors = RefCell::new(vec![String::new(); self.reachable_servers.len()]);
         let attempts = async {
             let (mut worker, limit) = (CallTask::default(), self.pace.timeout.max(FINAL_TIMEOUT));
-            for server in (1..=self.reachable_servers.len())
-                .filter(|it| !self.stage.context().faults.is_kept_down(self.reachable_servers[it - 1]))
-                .cycle()
-            {
+            let faults = &self.stage.context().faults;
+            let may_run = |number: &usize| !faults.is_kept_down(self.reachable_servers[number - 1]);
+            for server in (1..=self.reachable_servers.len()).filter(may_run).cycle() {
                 let Err(what) = worker.ask(step, server as u64, limit).await else { return };
                 errors.borrow_mut()[server - 1] = printable(&format!("\nserver {server} {what:.300}"));
                 sleep(RESTART).await;
@@ -273,34 +256,55 @@ impl ClusterTest {
         self.phases.within_deadline("the setup succeeds", attempts, describe, Vec::new).await;
     }
 
-    fn add_client(
+    /// Starts a client on a node of its own. It waits for a first answer, and then does what the driver tells it.
+    fn start_client<C: 'static, Op: Clone + 'static, Reply: 'static>(
         &mut self,
-        name: String,
-        work: LocalBoxFuture<'static, ()>,
-        first_answer: oneshot::Receiver<()>,
+        shared: &Rc<ClientSetup<C, Op, Reply>>,
+        number: u64,
     ) {
-        let (has_ended, end) = oneshot::channel();
-        let host = self.stage.client(&name, work.map(|()| _ = has_ended.send(())));
-        let end = end.map(drop).boxed_local().shared();
-        self.clients.push(engine::StartedClient {
-            name,
-            host,
-            is_guest: false,
-            work: OpSource::Generated,
-            end,
-        });
+        // The clients do not need each other, so `shrink` may leave out all but the first.
+        let takes_part = number == 1 || self.stage.step_enabled("clients");
+        let mut client = RustClient::new(shared, number);
+        let name = client.name.clone();
+        self.last_errors
+            .borrow_mut()
+            .push(LastError { client: name.clone(), text: client.last_error.clone() });
+        let (driver, pace) = (self.driver.clone(), self.pace);
+        let (is_served, first_answer) = oneshot::channel();
+        let work = async move {
+            if takes_part {
+                client.wait_for_answer(pace.timeout).await;
+                // One client asks each server, to learn how many of them work without faults.
+                if number == 1 {
+                    client.survey(pace.timeout).await;
+                }
+                _ = is_served.send(());
+                let name = client.name.clone();
+                let final_tasks = driver.operate(&name, &mut client, pace).await;
+                driver.finish(&name, &mut client, pace, final_tasks).await;
+            }
+        };
+        self.add_client(name, Box::pin(work));
         self.first_answers.push(first_answer);
     }
 
+    fn add_client(&mut self, name: String, work: LocalBoxFuture<'static, ()>) {
+        let (has_ended, end) = oneshot::channel();
+        let host = self.stage.client(&name, work.map(|()| _ = has_ended.send(())));
+        let end = end.map(drop).boxed_local().shared();
+        self.clients.push(StartedClient { name, host, is_guest: false, work: OpSource::Generated, end });
+    }
+
+    /// Waits until each client has had an answer, and then runs the phases.
     fn run(&mut self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
             self.stage.context().clients.assign_roles(&self.server_nodes(), &self.client_nodes());
             let answered = join_all(std::mem::take(&mut self.first_answers));
             let describe = || {
-                let attempts =
-                    self.clients.iter().filter_map(|it| self.stage.world().failed_attempt(it.host));
-                let attempt = attempts.take(1).map(|attempt| format!("\n{}", attempt.text));
-                let errors = String::from_iter(attempt) + &describe_errors(&self.last_errors.borrow());
+                let attempt =
+                    self.clients.iter().find_map(|client| self.stage.world().failed_attempt(client.host));
+                let attempt = attempt.map(|attempt| format!("\n{}", attempt.text)).unwrap_or_default();
+                let errors = attempt + &describe_errors(&self.last_errors.borrow());
                 format!(
                     "a client has had no answer, although there was no fault (`deadline` gives more time){errors}"
                 )
@@ -369,12 +373,10 @@ impl ClusterFrontEnd for ClusterTest {
         let was_stopped =
             |node| !world.is_up(node) || world.is_paused(node) || ending_of(world, node).is_some();
         // Any further client was started by the story, and may act as an administrator.
-        self.stage.context().clients.client_nodes().count() > self.clients.len()
-            || self
-                .server_nodes()
-                .into_iter()
-                .filter(|it| !self.stage.context().faults.is_kept_down(*it))
-                .any(was_stopped)
+        let has_further_client = self.stage.context().clients.client_nodes().count() > self.clients.len();
+        let faults = &self.stage.context().faults;
+        has_further_client
+            || self.server_nodes().into_iter().any(|node| !faults.is_kept_down(node) && was_stopped(node))
     }
 
     fn reopen_history(&self) {
@@ -392,72 +394,11 @@ impl ClusterFrontEnd for ClusterTest {
     }
 }
 
-/// Returns how the program of a node has ended by itself, unless it was started again.
-fn ending_of(world: World, node: NodeId) -> Option<activity::Ending> {
-    world.endings(node).pop().filter(|ending| ending.start == world.starts(node))
-}
-
-/// Restarts each server that has ended after an injected disk error, as its operator would.
-async fn supervise(stage: Stage, servers: Vec<NodeId>) {
-    let world = stage.world();
-    loop {
-        sleep(SUPERVISOR_INTERVAL).await;
-        for &server in servers.iter().filter(|it| {
-            stage.context().faults.fault_of(**it).is_none() && !stage.context().faults.is_kept_down(**it)
-        }) {
-            if ending_of(world, server).is_some_and(|ending| ending.had_disk_fault) {
-                restart(world, server);
-            }
-        }
-    }
-}
-
-/// Restarts a server, which may still be up: a native node stays up when its main function returns.
-pub(super) fn restart(world: World, server: NodeId) {
-    world.stop(server);
-    world.activity(|activity| activity.restarts += 1);
-    world.restart(server);
-}
-
 /// Returns a line for each client whose latest operation had no reply. Each follows a line break.
 fn describe_errors(errors: &[LastError]) -> String {
-    let line = |it: &LastError| {
-        let text = format!("{}: {:.300}", it.client, it.text.borrow().as_ref()?);
+    let line = |error: &LastError| {
+        let text = format!("{}: {:.300}", error.client, error.text.borrow().as_ref()?);
         Some(format!("\n{}", printable(&text).replace('\n', " ")))
     };
     errors.iter().filter_map(line).collect()
-}
-
-/// The server that has printed the leader's line last.
-#[derive(Clone, Copy)]
-struct LoggedLeader {
-    node: NodeId,
-    /// The number of its start at that time.
-    start: u64,
-}
-
-/// Passes the lines of the servers to the invariants, and tells the storm who has announced that it leads.
-fn watch_lines(
-    stage: &Stage,
-    servers: Vec<NodeId>,
-    monitors: Rc<[InvariantMonitor]>,
-    leader_line: Option<&'static str>,
-) {
-    let (world, leader) = (stage.world(), Rc::new(Cell::new(None::<LoggedLeader>)));
-    let latest = leader.clone();
-    if leader_line.is_some() {
-        stage.find_leader_by(move || {
-            std::future::ready(latest.get().filter(|it| world.starts(it.node) == it.start).map(|it| it.node))
-        });
-    }
-    let stage = stage.clone();
-    activity::on_line(Rc::new(move |node, line| {
-        if servers.contains(&node) {
-            monitors.iter().for_each(|monitor| monitor.observe(node, line.trim_end()));
-            if leader_line.is_some_and(|text| line.contains(text)) {
-                stage.context().evidence.show_leader(node);
-                leader.set(Some(LoggedLeader { node, start: world.starts(node) }));
-            }
-        }
-    }));
 }

@@ -13,16 +13,17 @@ use stormglass_checker::{ClientNames, CollectByInsert};
 use stormglass_sim::activity::{Phase, count_operation};
 use stormglass_sim::trace;
 
-use super::engine::{ProbeLog, Purpose, ReplyEffect, ReplyTally};
+use super::engine::{Purpose, ReplyEffect, ReplyTally};
 use crate::Stage;
 use crate::history::access::{Verb, accesses, canonical, is_refusal};
 use crate::history::{CheckRules, Decision, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
 use crate::outcome::{Failure, MissingEvidence, verdict};
-use crate::recovery::{self, Attempt, OpEnding};
+use crate::recovery::{Attempt, DataAccess, OpEnding};
 use crate::support::span;
 use crate::workloads::checking::{CheckContext, CheckResult, Completeness, check, export};
 use crate::workloads::large_values;
 
+/// A function that decides whether a history obeys the rules.
 pub type Checker = Box<dyn Fn(&CheckRules, &[Operation], &ClientNames) -> Decision>;
 
 /// The history of a run. It is checked after each round of final reads, and when the run is over.
@@ -31,6 +32,7 @@ pub struct RunHistory {
     pub rules: CheckRules,
     checker: Option<Checker>,
     pub answers: Rc<RefCell<ReplyTally>>,
+    /// The operations that the checker gets. It also numbers the clients of both recorders.
     checked: RefCell<Recorder>,
     /// The probes that only the trace shows.
     unchecked: RefCell<Recorder>,
@@ -149,7 +151,7 @@ impl RunHistory {
         let client = self.client_of(call);
         let number = self.checked.borrow_mut().number(&client);
         let text = &self.latest.borrow()[&client].text;
-        // In this format, a failed operation stays out of the digest, to which `client_event` would add it.
+        // The released digests of `Workload::kv` and `list` omit failed operations, which `client_event` would add.
         if self.rules.has_typed_format && self.operation(call).has_failed() {
             count_operation(number, event);
             trace::operation(number, 0, event, text);
@@ -161,14 +163,16 @@ impl RunHistory {
 
     /// Drops the cached results that this call makes stale.
     fn note_change(&self, call: OpenCall) {
-        if call.purpose != Purpose::Probe(ProbeLog::InTrace) {
+        if call.purpose.is_checked() {
             self.failures.take();
-            self.due_writes.borrow_mut().take_if(|_| changes(&self.operation(call)));
+            if changes(&self.operation(call)) {
+                self.due_writes.take();
+            }
         }
     }
 
     fn recorder(&self, purpose: Purpose) -> &RefCell<Recorder> {
-        if purpose == Purpose::Probe(ProbeLog::InTrace) { &self.unchecked } else { &self.checked }
+        if purpose.is_checked() { &self.checked } else { &self.unchecked }
     }
 
     fn operation(&self, call: OpenCall) -> Ref<'_, Operation> {
@@ -179,7 +183,7 @@ impl RunHistory {
         self.checked.borrow().clients.get(self.operation(call).client).unwrap_or_default().to_owned()
     }
 
-    /// Describes for the recovery rule a call that has just ended, or that will get no answer.
+    /// Describes for the check of the recovery a call that has just ended, or that will get no answer.
     pub fn attempt(&self, call: OpenCall) -> Attempt {
         attempt_of(&self.operation(call), self.stage.world().now())
     }
@@ -208,8 +212,8 @@ impl RunHistory {
         let history = &self.checked.borrow().operations;
         let mut due = self.due_writes.borrow_mut();
         *due = due.take().or_else(|| self.rules.due_writes(history));
-        let read = self.latest.borrow().get(client).map(|latest| latest.call);
-        due.as_ref().zip(read).is_some_and(|(due, read)| due.is_behind(history, &self.operation(read)))
+        let Some(read) = self.latest.borrow().get(client).map(|latest| latest.call) else { return false };
+        due.as_ref().is_some_and(|due| due.is_behind(history, &self.operation(read)))
     }
 
     /// Records that a replica has not caught up in time.
@@ -224,7 +228,8 @@ impl RunHistory {
 
     /// Returns whether the history passes its check after a round of final reads.
     pub fn is_valid(&self) -> bool {
-        let failures = self.take_failures(true);
+        let is_complete = true;
+        let failures = self.take_failures(is_complete);
         self.failures.borrow_mut().insert(failures).is_empty()
     }
 
@@ -247,10 +252,7 @@ impl RunHistory {
         let history = self.checked.borrow();
         self.stage.context().evidence.keep_history(|| export::write(&history, &self.rules, &circumstances));
         let has_answers = history.operations.iter().any(|op| op.answer().is_some());
-        if !has_answers {
-            return Vec::new();
-        }
-        let Some(checker) = self.checker.as_ref() else { return Vec::new() };
+        let (Some(checker), true) = (&self.checker, has_answers) else { return Vec::new() };
         let failures = check(&history, &self.rules, &circumstances, &mut |operations| {
             checker(&self.rules, operations, &history.clients)
         })
@@ -274,7 +276,7 @@ impl RunHistory {
     }
 }
 
-/// Describes for the recovery rule an operation that has ended at the time `end`.
+/// Describes for the check of the recovery an operation that has ended at the time `end`.
 pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
     let writes =
         accesses(operation).into_iter().filter(|access| !matches!(access.verb, Verb::Read | Verb::Lookup));
@@ -282,10 +284,8 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
     if Verb::of(&operation.f) == Verb::Transfer {
         keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
     }
-    let access = match changes(operation) {
-        true => recovery::DataAccess::Write(keys.into_iter().collect::<Vec<_>>()),
-        false => recovery::DataAccess::Read,
-    };
+    let access =
+        if changes(operation) { DataAccess::Write(keys.into_iter().collect()) } else { DataAccess::Read };
     let ending = match operation.outcome {
         Outcome::Ok { .. } if is_refusal(operation) => OpEnding::Declined,
         Outcome::Ok { .. } => OpEnding::Answered,
@@ -319,7 +319,7 @@ impl CheckResult {
             }
         }
         if let Some(dispute) = self.dispute {
-            stage.context().evidence.keep_dispute(dispute);
+            evidence.keep_dispute(dispute);
         }
         self.failures.into_iter().chain(self.further).collect()
     }

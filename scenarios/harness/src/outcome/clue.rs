@@ -1,5 +1,4 @@
-//! An observation that may explain a failure, such as a dead connection. Front ends collect these clues, and reports
-//! print them.
+//! An observation that may explain a failure, such as a dead connection. Front ends collect these for reports.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,5 @@
-//! Describes which operations work through which servers and clients. A rehearsal measures that without faults, and
-//! `run/passes.rs` compares a seed with it. Used throughout the harness.
+//! Describes which operations work through which servers and clients. A *rehearsal*, a run without faults, measures
+//! that as the *baseline*, and `run/passes.rs` compares a seed with it. Used throughout the harness.
 
 use std::collections::BTreeMap;
 
@@ -76,7 +76,7 @@ impl Baseline {
 
     /// Returns whether some capability in `found` works on more servers or clients in the baseline.
     pub(crate) fn exceeds(&self, found: &[Measurement]) -> bool {
-        found.iter().any(|it| self.share_of(&it.capability) > Some(it.share))
+        found.iter().any(|found| self.share_of(&found.capability) > Some(found.share))
     }
 
     pub(crate) fn is_repeatable(&self, action: &str) -> bool {

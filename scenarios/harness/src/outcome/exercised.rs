@@ -37,11 +37,10 @@ pub(crate) struct ValueCounts {
 }
 
 impl UsageCounts {
-    /// Marks the values of all settings and conditions as having failed. Call it on the counts of a single run that has failed.
+    /// Marks the values of all settings and conditions as having failed. Call it on the counts of a single failed run.
     pub(crate) fn fail(&mut self) {
-        for counts in
-            self.settings.values_mut().chain(self.conditions.values_mut()).flat_map(BTreeMap::values_mut)
-        {
+        let by_name = self.settings.values_mut().chain(self.conditions.values_mut());
+        for counts in by_name.flat_map(BTreeMap::values_mut) {
             counts.failed = counts.runs;
         }
     }

@@ -4,8 +4,8 @@ use super::reworded::is_same_claim;
 use super::signature::comparable;
 use super::{Clue, FailureSignature, SignaturePair, Verdict, Violation};
 
-/// One reason why a run does not pass. A violation with several signatures, such as the exit of a
-/// test runner, is one failure for each of them.
+/// One reason why a run does not pass. A violation with several signatures, such as a test runner's exit, is one
+/// failure for each. A signature is compared by its *key* within a build, and users list it by a hash, its *id*.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Failure {
     /// The verdict that the run would have with this failure alone.
@@ -58,16 +58,16 @@ impl Failure {
 
     /// Identifies a lack of progress by the role that is stuck, and by the last error that its program printed.
     pub(crate) fn stuck(self, role: &str, error: Option<String>) -> Failure {
-        let claim = self.violation.claim.clone();
-        let role = role.to_owned();
-        self.refined(FailureSignature::Stall {
+        let (claim, role) = (self.violation.claim.clone(), role.to_owned());
+        let stall = FailureSignature::Stall {
             claim,
             role,
             error,
             last_line: None,
             operation: None,
             superseded: None,
-        })
+        };
+        self.refined(stall)
     }
 
     /// Replaces the error of a `Stall` signature by a more telling one. The earlier id still matches.
@@ -95,7 +95,7 @@ impl Failure {
     /// Returns a copy of this failure for each signature, or the unchanged failure if `identities` is empty.
     pub fn split(self, identities: impl IntoIterator<Item = SignaturePair>) -> Vec<Failure> {
         let each = |SignaturePair { identity, former }| Failure { identity, former, ..self.clone() };
-        let failures = Vec::from_iter(identities.into_iter().map(each));
+        let failures: Vec<_> = identities.into_iter().map(each).collect();
         if failures.is_empty() { vec![self] } else { failures }
     }
 
@@ -114,7 +114,9 @@ impl Failure {
 
     /// Returns the current id, followed by those that earlier versions gave to this failure.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        self.identities().map(|it| it.id()).chain(self.identities().filter_map(|it| it.unmasked_id()))
+        self.identities()
+            .map(|signature| signature.id())
+            .chain(self.identities().filter_map(|signature| signature.unmasked_id()))
     }
 
     /// Returns the ids by which a file of known failures can accept this failure.
@@ -137,11 +139,12 @@ impl Failure {
                 is_same_claim(violation, &later.violation)
                     || is_same_claim(&comparable(violation), &comparable(&later.violation))
             }
-            _ if later.identities().any(|it| it.key() == key) => true,
+            _ if later.identities().any(|signature| signature.key() == key) => true,
             (_, Tolerance::OtherBuild) => false,
-            (_, Tolerance::EditedProgram) => later.identities().any(|it| it.without_message().key() == key),
-            (simulated, Tolerance::RealKernel) => on_real_kernel(simulated.clone())
-                .is_some_and(|it| self.clone().identified_as(it).recurs_as(later, Tolerance::EditedProgram)),
+            (_, Tolerance::EditedProgram) => {
+                later.identities().any(|signature| signature.without_message().key() == key)
+            }
+            (simulated, Tolerance::RealKernel) => on_real_kernel(simulated.clone()).is_some_and(|real| self.clone().identified_as(real).recurs_as(later, Tolerance::EditedProgram)),
         }
     }
 }

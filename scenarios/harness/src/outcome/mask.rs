@@ -11,22 +11,15 @@ pub fn without_values(message: &str) -> String {
     let mut masked = String::new();
     let mut rest = message.trim();
     while let Some(first) = rest.chars().next() {
-        let length = match value_length(rest) {
-            Some(length) => {
-                // Values with only separators between them share one `#`.
-                let before = masked.trim_end_matches([' ', ',', '.', ':', '-', '/']);
-                match before.ends_with('#') {
-                    true => masked.truncate(before.len()),
-                    false => masked.push('#'),
-                }
-                length
-            }
-            None => {
-                let length = word(rest).len().max(first.len_utf8());
-                masked.push_str(&rest[..length]);
-                length
-            }
-        };
+        let value = value_length(rest);
+        let length = value.unwrap_or_else(|| word(rest).len().max(first.len_utf8()));
+        let without_separators = masked.trim_end_matches([' ', ',', '.', ':', '-', '/']);
+        match value {
+            // Values with only separators between them share one `#`.
+            Some(_) if without_separators.ends_with('#') => masked.truncate(without_separators.len()),
+            Some(_) => masked.push('#'),
+            None => masked.push_str(&rest[..length]),
+        }
         rest = &rest[length..];
     }
     masked.chars().take(MAX_LENGTH).collect()
@@ -48,11 +41,8 @@ pub(super) fn without_records(message: &str) -> String {
             continue;
         }
         let (quoted, after) = inside.split_once(quote).unwrap_or((inside, ""));
-        masked.push_str(if is_record(quoted) {
-            "\"0\""
-        } else {
-            &quotation[..quotation.len() - after.len()]
-        });
+        let with_quotes = &quotation[..quotation.len() - after.len()];
+        masked.push_str(if is_record(quoted) { "\"0\"" } else { with_quotes });
         rest = after;
     }
     without_values(&(masked + rest))
@@ -61,7 +51,7 @@ pub(super) fn without_records(message: &str) -> String {
 /// Returns whether a quoted text begins with an identifier or mostly consists of values, and is no nested error.
 fn is_record(text: &str) -> bool {
     let has_digit = |field: &str| field.contains(|c: char| c.is_ascii_digit());
-    let fields = Vec::from_iter(text.split(' ').filter(|field| field.contains(char::is_alphanumeric)));
+    let fields: Vec<_> = text.split(' ').filter(|field| field.contains(char::is_alphanumeric)).collect();
     let values = fields.iter().filter(|field| has_digit(field)).count();
     let is_identifier = |field: &&str| field.len() >= 8 && has_digit(field) && word(field) == *field;
     !text.contains(": ")
@@ -73,7 +63,6 @@ fn is_record(text: &str) -> bool {
 pub(super) fn without_operands(message: &str) -> String {
     const CONSTANTS: [&str; 8] = ["true", "false", "True", "False", "nil", "null", "None", "undefined"];
     let is_comparison = message.contains(" want");
-    let mut previous = "";
     let mask = |part: &str, previous: &str| {
         let value = part.trim_end_matches([',', ';']);
         let is_operand = CONSTANTS.contains(&value)
@@ -81,14 +70,16 @@ pub(super) fn without_operands(message: &str) -> String {
                 && matches!(previous.trim_end_matches(':'), "got" | "want" | "=")
                 && word(value) == value;
         // Rewrite each operand to a form that `without_values` masks.
-        match value.split_once('<').filter(|_| value.ends_with('>')) {
-            Some((label, _)) => format!("{label}0{}", &part[value.len()..]),
-            None if is_operand => format!("0{}", &part[value.len()..]),
-            None => part.to_owned(),
+        match value.split_once('<') {
+            Some((label, _)) if value.ends_with('>') => format!("{label}0{}", &part[value.len()..]),
+            _ if is_operand => format!("0{}", &part[value.len()..]),
+            _ => part.to_owned(),
         }
     };
-    let parts = message.split(' ').map(|part| mask(part, std::mem::replace(&mut previous, part)));
-    without_values(&Vec::from_iter(parts).join(" "))
+    let previous_parts = std::iter::once("").chain(message.split(' '));
+    let parts: Vec<_> =
+        message.split(' ').zip(previous_parts).map(|(part, previous)| mask(part, previous)).collect();
+    without_values(&parts.join(" "))
 }
 
 /// Masks the numbers at the ends of names in a panic's message, as in `T7-N2` or `node3`. The source code of an
@@ -105,10 +96,8 @@ pub(super) fn without_numbered_names(message: &str) -> String {
         let is_label = stem == "I"
             || masked.is_empty() && part.ends_with(':') && stem.len() > 1 && stem == stem.to_uppercase();
         let is_hexadecimal = name.len() >= 4 && name.chars().all(|c| c.is_ascii_hexdigit()) && stem.len() > 1;
-        match stem.is_empty() || number.is_empty() || is_type || is_label || is_hexadecimal {
-            true => masked.push_str(part),
-            false => masked.extend([stem, "0", &part[name.len()..]]),
-        }
+        let stays = stem.is_empty() || number.is_empty() || is_type || is_label || is_hexadecimal;
+        masked.extend([stem, if stays { number } else { "0" }, &part[name.len()..]]);
     }
     masked
 }

@@ -13,14 +13,9 @@ impl Ability {
         }
     }
 
-    fn loss(self) -> &'static str {
-        match self {
-            Ability::ServerAnswers => "fewer servers answer than before the faults",
-            Ability::ServerReads => "fewer servers perform reads than before the faults",
-            Ability::ServerWrites => "fewer servers accept writes than before the faults",
-            Ability::ClientReads => "fewer clients can read than before the faults",
-            Ability::ClientWrites => "fewer clients can write than before the faults",
-        }
+    /// Returns the opposite of the claim, such as "fewer servers answer than before the faults".
+    fn loss(self) -> String {
+        self.claim().replace("as many", "fewer").replace("as before", "than before")
     }
 }
 
@@ -47,7 +42,7 @@ impl MissingEvidence {
     pub fn warning(&self) -> String {
         match self {
             Self::KeyNotWritable { .. } => "a key cannot be written after the recovery".to_owned(),
-            Self::FewerWork { ability, .. } => ability.loss().to_owned(),
+            Self::FewerWork { ability, .. } => ability.loss(),
             Self::OperationStaysBroken { name, .. } => {
                 format!("`{name}` keeps failing after the recovery")
             }

@@ -71,8 +71,7 @@ pub enum Verdict {
     /// Every claim held.
     #[serde(rename = "holds")]
     Holds,
-    /// Inconclusive: the injected faults exceeded what the protocol tolerates, so a lack of progress proves
-    /// nothing.
+    /// Inconclusive: the injected faults exceeded what the protocol tolerates, so a lack of progress proves nothing.
     #[serde(rename = "excused")]
     Excused,
     /// The run neither passes nor fails: evidence that a pass needs is missing, such as an answered read, or a limit
@@ -85,8 +84,7 @@ pub enum Verdict {
     /// Something happened that must never happen.
     #[serde(rename = "safety_violated")]
     Safety,
-    /// An error of Stormglass itself, or code under test that is not deterministic. Says nothing about the
-    /// system.
+    /// An error of Stormglass itself, or code under test that is not deterministic. Says nothing about the system.
     #[serde(rename = "broken")]
     Broken,
 }
@@ -210,18 +208,13 @@ fn with_short_numbers(claim: &str) -> String {
 fn without_ids(text: &str) -> String {
     let is_in_word = |c: char| c.is_ascii_alphanumeric() || c == '-';
     let is_id = |word: &str| {
-        let is_of_one = |c: char| c.is_ascii_hexdigit() || c == '-';
-        word.len() >= 8 && word.chars().all(is_of_one) && word.contains(|c: char| c.is_ascii_digit())
+        let is_id_character = |c: char| c.is_ascii_hexdigit() || c == '-';
+        word.len() >= 8 && word.chars().all(is_id_character) && word.contains(|c: char| c.is_ascii_digit())
     };
     let mut shorter = String::with_capacity(text.len());
-    let mut rest = text;
-    while !rest.is_empty() {
-        let end = rest.find(|c| !is_in_word(c)).unwrap_or(rest.len());
-        let (word, more) = rest.split_at(end);
-        shorter.push_str(if is_id(word) { "0" } else { word });
-        let between = more.find(is_in_word).unwrap_or(more.len());
-        shorter.push_str(&more[..between]);
-        rest = &more[between..];
+    for part in text.split_inclusive(|c| !is_in_word(c)) {
+        let word = part.trim_end_matches(|c| !is_in_word(c));
+        shorter.extend([if is_id(word) { "0" } else { word }, &part[word.len()..]]);
     }
     shorter
 }

@@ -1,5 +1,4 @@
-//! The options that decide a run together with its seed and its overrides, such as the fault strategy. Findings store
-//! them.
+//! The options that decide a run together with its seed and overrides, such as the fault strategy. Findings store them.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! [`RunResult`], all that is known about a finished run. `run/mod.rs` builds it; campaigns, shrinking and reports read
-//! it.
+//! [`RunResult`], which `run/mod.rs` builds for a finished run, and which campaigns, shrinking and reports read.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,8 +12,7 @@ use super::{
 use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::support::{printable, shell_word};
 
-/// Everything that one run has shown. Workers send it, findings store it, and reports are rendered
-/// from it. The module `compat` defines its JSON.
+/// Everything that one run has shown. Workers send it, and findings store it as the JSON that `compat` defines.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RunResult {
     /// The name of the story.
@@ -147,19 +145,19 @@ impl RunResult {
 
     /// Returns the signatures of all failures that share the first violation.
     pub(crate) fn identities(&self) -> Vec<FailureSignature> {
-        let own = self.failures.iter().filter(|it| Some(&it.violation) == self.violation());
-        own.map(|it| it.identity.clone()).collect()
+        let own = self.failures.iter().filter(|failure| Some(&failure.violation) == self.violation());
+        own.map(|failure| failure.identity.clone()).collect()
     }
 
     /// Returns the failures that a finding of this run stands for, which shrinking keeps and
     /// verification looks for: the first one, and the other new ones of its violation.
     pub(crate) fn main_failures(&self) -> Vec<&Failure> {
         let Some((first, others)) = self.failures.split_first() else { return Vec::new() };
-        let belongs = |it: &&Failure| {
-            it.violation == first.violation
-                && self.rules.knows(it) == self.rules.knows(first)
+        let belongs = |failure: &&Failure| {
+            failure.violation == first.violation
+                && self.rules.knows(failure) == self.rules.knows(first)
                 // The milder symptoms of a history may be those of another bug.
-                && !matches!(it.identity, FailureSignature::History { .. })
+                && !matches!(failure.identity, FailureSignature::History { .. })
         };
         std::iter::once(first).chain(others.iter().filter(belongs)).collect()
     }
@@ -177,9 +175,9 @@ impl RunResult {
         tolerance: Tolerance,
     ) -> impl Iterator<Item = &Failure> {
         let is_other_bug = |id: String| self.rules.known.contains(&id) && id != earlier.identity.id();
-        self.failures
-            .iter()
-            .filter(move |it| earlier.recurs_as(it, tolerance) && !is_other_bug(it.identity.id()))
+        self.failures.iter().filter(move |failure| {
+            earlier.recurs_as(failure, tolerance) && !is_other_bug(failure.identity.id())
+        })
     }
 
     /// Returns the result with only one of its failures, for a report about that failure.
@@ -189,7 +187,7 @@ impl RunResult {
 
     /// Returns whether the run ended early because it ran out of CPU time or memory.
     pub(crate) fn is_cut_short(&self) -> bool {
-        let mut kinds = self.failures.iter().map(|it| it.violation.kind());
+        let mut kinds = self.failures.iter().map(|failure| failure.violation.kind());
         kinds.any(|kind| matches!(kind, ViolationKind::OutOfTime | ViolationKind::OutOfMemory))
     }
 
@@ -231,16 +229,17 @@ impl RunResult {
 }
 
 /// Names a run by all that is needed to reproduce its failure: `raft/generic, shrunk from seed 7, bug NAME`.
-pub(crate) fn run_name(outcome: &RunResult) -> String {
-    let (origin, schedule) = match outcome.lineage {
-        RunOrigin::Seed => (format!("seed {}", outcome.seed), outcome.explicit_schedule()),
+pub(crate) fn run_name(run: &RunResult) -> String {
+    let (origin, schedule) = match run.lineage {
+        RunOrigin::Seed => (format!("seed {}", run.seed), run.explicit_schedule()),
         RunOrigin::Shrunk { seed, schedule } => (format!("shrunk from seed {seed}"), schedule),
         RunOrigin::Altered => ("saved run".to_owned(), None),
     };
-    let mut parts = vec![outcome.story.clone(), origin];
-    parts.extend(outcome.bug.as_ref().map(|bug| format!("bug {bug}")));
+    let mut parts = vec![run.story.clone(), origin];
+    parts.extend(run.bug.as_ref().map(|bug| format!("bug {bug}")));
     parts.extend(schedule.map(|schedule| format!("schedule {schedule}")));
-    parts
-        .extend(Some(outcome.rules.strategy).filter(|it| !is_default(it)).map(|it| format!("strategy {it}")));
+    if !is_default(&run.rules.strategy) {
+        parts.push(format!("strategy {}", run.rules.strategy));
+    }
     printable(&parts.join(", "))
 }

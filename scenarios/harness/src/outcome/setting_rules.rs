@@ -1,5 +1,4 @@
-//! The values of a story's settings that `--setting` or a finding fixes, instead of leaving them to the seed. Used
-//! throughout the harness.
+//! The settings that `--setting` or a finding fixes, instead of leaving them to the seed. Used throughout the harness.
 
 use std::collections::BTreeMap;
 
@@ -43,10 +42,7 @@ impl PinnedSettings {
 
     /// Returns the options that pin these values, each after a space.
     pub(crate) fn arguments(values: &BTreeMap<String, String>) -> String {
-        String::from_iter(
-            values
-                .iter()
-                .map(|(name, value)| format!(" --setting {}", shell_word(&format!("{name}={value}")))),
-        )
+        let settings = values.iter().map(|(name, value)| format!("{name}={value}"));
+settings.map(|setting| format!(" --setting {}", shell_word(&setting))).collect()
     }
 }

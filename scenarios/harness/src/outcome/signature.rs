@@ -1,8 +1,9 @@
 //! Defines the signature of a failure (`identity` in JSON), which decides whether two runs failed in the same way. Used
 //! throughout the harness.
 //!
-//! A front end that knows the details, such as the names of the failed tests, attaches signatures
-//! to the violation. Otherwise the signature is the name of the failed check plus its claim.
+//! A front end that knows details, such as the names of the failed tests, attaches signatures to a violation. Otherwise
+//! the signature is the name of the check plus its claim. Its *key* is the text that is compared, and its *id* a hash
+//! that users put into their files. Those must keep matching, so earlier ids can still be derived.
 
 use serde::{Deserialize, Serialize};
 
@@ -59,8 +60,7 @@ pub enum FailureSignature {
     },
     /// A test runner has failures that its output does not name, or it ended before its summary.
     Unexplained { role: String },
-    /// An assertion in a program failed. The message is a constant, so it is compared exactly,
-    /// including any numbers in it.
+    /// An assertion in a program failed. The message is a constant, so even its numbers are compared.
     Assertion { message: String },
     /// The history has an anomaly of this class.
     Anomaly { class: String },
@@ -127,8 +127,7 @@ impl HistorySymptom {
 }
 
 impl FailureSignature {
-    /// Returns the string by which signatures are compared. Within one build, it is the same for
-    /// every occurrence of this failure.
+    /// Returns the string by which signatures are compared. Within one build, each occurrence has the same.
     ///
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
@@ -144,8 +143,7 @@ impl FailureSignature {
             Self::Signal { role, signal, origin } => {
                 format!("signal {signal}: {role}{}", origin.key(mask))
             }
-            // Mask the values in a test name that looks like a sentence. It may really be a
-            // script's error message, such as `FAIL: order 17 is lost`.
+            // A name that looks like a sentence may be a script's error, such as `FAIL: order 17 is lost`.
             Self::Test { role, name, cause, has_exact_name: false, .. }
                 if name.contains(' ') && !name.starts_with("test") && !name.contains("::") =>
             {
@@ -169,8 +167,7 @@ impl FailureSignature {
                 format!("stall: {claim}: {role}: {}", mask(error.unwrap_or_default()))
             }
             Self::Check { verdict, violation } => match (verdict, violation.kind()) {
-                // Add a suffix so that a history check that ran out of budget never has the same
-                // key as one that failed.
+                // The suffix tells a check that ran out of budget from one that failed.
                 (Verdict::Undecided, ViolationKind::Linearizable | ViolationKind::History) => {
                     format!("{} (undecided)", violation.signature())
                 }
@@ -224,14 +221,10 @@ impl FailureSignature {
         let portable = match self {
             Self::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
                 let path = place.rsplitn(3, ':').last().unwrap_or_default();
-                // Strip an absolute path up to `/src/`, since dependencies are in different folders
-                // on different hosts.
+                // Strip an absolute path up to `/src/`, since dependencies are in different folders on different hosts.
                 let file = if path.starts_with('/') { path.rsplit_once("/src/") } else { None };
-                format!(
-                    "{} at {}",
-                    mask_panic(violation).portable_signature(),
-                    file.map_or(path, |(_, file)| file)
-                )
+                let file = file.map_or(path, |(_, file)| file);
+                format!("{} at {file}", mask_panic(violation).portable_signature())
             }
             _ => self.key_with(mask),
         };

@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::EXEC;
 
-/// The kind of story, by what it runs. The front end sets it when it loads the story, and it is
-/// stored in every outcome.
+/// The kind of story, by what it runs. The front end sets it, and each result stores it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoryKind {

@@ -1,4 +1,5 @@
-//! Turns the evidence in a program's output and stack into the signatures of its failures.
+//! Turns the evidence in a program's output and stack into the signatures of its failures. Each also gets its *former*
+//! signature, that of version 0.2.1, so that the users' lists of known failures still match.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,10 +72,11 @@ impl Symptoms {
 
     /// If the test with this present or former name has failed, forgets the runner's other failures.
     pub fn keep_only_test(&mut self, name: &str) {
-        let is_former = self.tests.iter().any(|it| it == name);
-        let is_meant =
-            |it: &&FailedTest| it.name == name || is_former && it.former_names.iter().any(|it| it == name);
-        let failures = Vec::from_iter(self.report.failures.iter().filter(is_meant).cloned());
+        let is_former = self.tests.iter().any(|test| test == name);
+        let is_meant = |test: &&FailedTest| {
+            test.name == name || is_former && test.former_names.iter().any(|former| former == name)
+        };
+        let failures: Vec<_> = self.report.failures.iter().filter(is_meant).cloned().collect();
         let Some(first) = failures.first() else { return };
         if let Some(former) = if is_former { Some(name) } else { self.former_name(first) } {
             self.tests = vec![former.to_owned()];
@@ -82,47 +84,46 @@ impl Symptoms {
         self.report = TestReport { failures, ..TestReport::default() };
     }
 
-    /// Returns the distinct signatures for a program whose exit counts as a failure: those of its
-    /// failed tests, plus those of the exit itself unless the tests explain it.
+    /// Returns the distinct signatures for a program whose exit counts as a failure: those of its failed tests, plus
+    /// those of the exit itself unless the tests explain it.
     pub fn identities(self, role: &str, exit: Exit) -> Vec<SignaturePair> {
-        let ended = |origin: &ErrorOrigin| match exit {
-            Exit::Code(code) => {
-                Some(FailureSignature::Exit { role: role.to_owned(), code, origin: origin.clone() })
+        let of_exit = |origin: &ErrorOrigin| {
+            let (role, origin) = (role.to_owned(), origin.clone());
+            match exit {
+                Exit::Code(code) => Some(FailureSignature::Exit { role, code, origin }),
+                Exit::Signal(signal) => Some(FailureSignature::Signal { role, signal, origin }),
+                _ => None,
             }
-            Exit::Signal(signal) => {
-                Some(FailureSignature::Signal { role: role.to_owned(), signal, origin: origin.clone() })
-            }
-            _ => None,
         };
         // In version 0.2.1, any failed test explained an exit code.
-        let former_end = ended(self.former_origin.as_ref().unwrap_or(&self.origin))
-            .filter(|_| self.tests.is_empty() || matches!(exit, Exit::Signal(_)));
-        let tests = self.report.failures.iter().map(|test| SignaturePair {
-            identity: test.clone().into_identity(role),
-            former: self
-                .former_test(test, role)
-                .or_else(|| former_end.clone().filter(|_| self.tests.is_empty())),
-        });
+        let (had_no_tests, is_signal) = (self.tests.is_empty(), matches!(exit, Exit::Signal(_)));
+        let former_origin = self.former_origin.as_ref().unwrap_or(&self.origin);
+        let former_exit = if had_no_tests || is_signal { of_exit(former_origin) } else { None };
 
         let TestReport { failures, other_errors, has_unnamed, is_cut_short } = &self.report;
+        let mut all = Vec::new();
+        for test in failures {
+            let former = if had_no_tests { former_exit.clone() } else { self.former_test(test, role) };
+            all.push(SignaturePair { identity: test.clone().into_identity(role), former });
+        }
         // A shell exits with 128 + N if signal N has killed its child. Mocha exits with its number of failures.
-        let is_crash =
-            matches!(exit, Exit::Signal(_)) || matches!(exit, Exit::Code(129..160)) && failures.len() < 129;
+        let is_crash = is_signal || matches!(exit, Exit::Code(129..160)) && failures.len() < 129;
         // Failed tests explain the exit, unless the program has crashed.
         let has_own_reason = is_crash || failures.is_empty() && !has_unnamed;
-        let origins = match has_own_reason {
-            true => Vec::from_iter([&self.origin].into_iter().chain(&self.further_origins)),
-            false => Vec::from_iter(other_errors),
+        let mut others: Vec<_> = if has_own_reason {
+            [&self.origin].into_iter().chain(&self.further_origins).filter_map(of_exit).collect()
+        } else {
+            other_errors.iter().filter_map(of_exit).collect()
         };
-        let is_unexplained = *has_unnamed || *is_cut_short && !has_own_reason;
-        let unexplained = is_unexplained.then(|| FailureSignature::Unexplained { role: role.to_owned() });
-        let ends = origins.into_iter().filter_map(ended).chain(unexplained);
+        if *has_unnamed || *is_cut_short && !has_own_reason {
+            others.push(FailureSignature::Unexplained { role: role.to_owned() });
+        }
+        for identity in others {
+all.push(SignaturePair { identity, former: former_exit.clone() });
+}
 
-        let mut all = Vec::from_iter(
-            tests.chain(ends.map(|identity| SignaturePair { identity, former: former_end.clone() })),
-        );
-        let mut keys = BTreeSet::new();
         // Remove duplicates, and each former signature that equals the current one.
+        let mut keys = BTreeSet::new();
         all.retain_mut(|SignaturePair { identity, former }| {
             let key = identity.key();
             former.take_if(|former| former.key() == key);

@@ -1,5 +1,4 @@
-//! Counts what a run has tested, such as its faults, operations and checks. A campaign adds these counts up for its
-//! reports.
+//! Counts what a run has tested, such as its faults, operations and checks. A campaign adds the counts up.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,23 +106,18 @@ impl Tested {
     /// Returns the file system model under which these runs lost unsynced changes or had a failed
     /// sync, if any did. POSIX takes precedence over ext4.
     pub(crate) fn file_system(&self) -> Option<FileSystem> {
-        [FileSystem::Posix, FileSystem::Ext4].into_iter().find(|it| self.file_systems.contains_key(it.name()))
+        let has_struck = |model: &FileSystem| self.file_systems.contains_key(model.name());
+[FileSystem::Posix, FileSystem::Ext4].into_iter().find(has_struck)
     }
 
     pub(crate) fn of(activity: &Activity) -> Tested {
         let [before_storm, during_storm, after_storm] = [Phase::Before, Phase::Storm, Phase::Calm]
             .map(|phase| activity.operations(phase))
-            .map(|it| Operations { ok: it.ok, failed: it.failed, unknown: it.unknown });
+            .map(|counts| Operations { ok: counts.ok, failed: counts.failed, unknown: counts.unknown });
         let faults =
             activity.faults.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect_by_insert();
-        Tested {
-            faults,
-            restarts: activity.restarts,
-            before_storm,
-            during_storm,
-            after_storm,
-            ..Tested::default()
-        }
+        let restarts = activity.restarts;
+        Tested { faults, restarts, before_storm, during_storm, after_storm, ..Tested::default() }
     }
 
     /// Adds the counts of another run.
@@ -142,7 +136,7 @@ impl Tested {
         *self == Tested::default()
     }
 
-    /// Calls `visit` with the group, the name and the value of each count.
+    /// Calls `visit` with the group, the name and the value of each count. `count` reads this flat form back.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(&str, &str, u64)) {
         for (group, counts) in [
             ("faults", &self.faults),
@@ -202,9 +196,9 @@ impl Tested {
         }
     }
 
-    /// Adds to the count with this group and name.
+    /// Adds to the count with this group and name, as `for_each` lists them.
     pub(crate) fn count(&mut self, group: &str, name: &str, count: u64) {
-        *match group {
+        let counter = match group {
             "faults" => self.faults.entry(name.to_owned()).or_default(),
             "absent" => self.absent.entry(name.to_owned()).or_default(),
             "nothing" => self.nothing.entry(name.to_owned()).or_default(),
@@ -223,10 +217,7 @@ impl Tested {
             "action unknown" => &mut self.actions.entry(name.to_owned()).or_default().unknown,
             "action struck" => &mut self.actions.entry(name.to_owned()).or_default().struck,
             "unread" => &mut self.unread_writes,
-            "stall" => {
-                self.longest_stall_ns = self.longest_stall_ns.max(count);
-                return;
-            }
+            "stall" => return self.longest_stall_ns = self.longest_stall_ns.max(count),
             "errors" => return self.add_error(name, count, ErrorSource::Program),
             "errors without faults" => return self.add_error(name, count, ErrorSource::ProgramWithoutFaults),
             "simulator errors" => return self.add_error(name, count, ErrorSource::Simulator),
@@ -235,7 +226,8 @@ impl Tested {
             "during" => self.during_storm.field(name),
             "after" => self.after_storm.field(name),
             _ => &mut self.restarts,
-        } += count;
+        };
+        *counter += count;
     }
 }
 

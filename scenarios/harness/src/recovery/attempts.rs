@@ -116,21 +116,22 @@ impl AttemptCounts {
         is_unconfirmed: false,
     };
 
+    /// Counts an attempt with this ending. It shows the recovery only if it began at `recovered_from` or later.
     pub(super) fn add(&mut self, attempt: &Attempt, ending: OpEnding, recovered_from: Option<Duration>) {
-        let counts = recovered_from.is_some_and(|from| attempt.during.start >= from);
-        self.tries += u64::from(counts);
+        let is_after_recovery = recovered_from.is_some_and(|from| attempt.during.start >= from);
+        self.tries += u64::from(is_after_recovery);
         self.is_unconfirmed = false;
         match ending {
             OpEnding::Answered => {
                 self.successes += 1;
                 self.has_failed_last = false;
-                self.has_recovered |= counts;
+                self.has_recovered |= is_after_recovery;
             }
             // The state of the data explains it, so it shows neither that writes work nor that they do not.
             OpEnding::Declined => {}
             OpEnding::Failed | OpEnding::Unknown => {
                 self.has_failed_last = true;
-                if counts {
+                if is_after_recovery {
                     self.failures += 1;
                     self.last_error.clone_from(&attempt.error);
                 }
@@ -146,7 +147,7 @@ impl AttemptCounts {
     }
 
     /// Returns whether any attempt has succeeded or failed.
-    pub(super) fn is_known(&self) -> bool {
+    pub(super) fn has_result(&self) -> bool {
         self.successes > 0 || self.has_failed_last
     }
 

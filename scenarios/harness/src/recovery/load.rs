@@ -51,16 +51,17 @@ fn add(sample: &mut LoadSample, operation: &Attempt) {
 }
 
 impl Availability {
-    /// Adds an operation before `add_operation` does. It `is_undisturbed` if no fault was active.
+    /// Counts an operation in the current sample, and in its class unless a fault may explain its failure. Call it
+    /// before `add_operation` changes the client's earlier attempts. It `is_undisturbed` if no fault was active.
     pub(crate) fn add_to_load(&mut self, client: &str, operation: &Attempt, is_undisturbed: bool) {
         let class = operation.class();
-        let earlier = self.scope.clients.iter().find(|it| it.name == client);
+        let earlier = self.scope.clients.iter().find(|other| other.name == client);
         let earlier = earlier.map_or(AttemptCounts::NONE, |client| self.attempts_like(&class, client));
         let (has_recovered, has_just_worked) = (earlier.has_recovered, earlier.works());
         let LoadRecord { observed, requests, sample } = &mut self.load;
         *requests += 1;
         sample.iter_mut().for_each(|sample| add(sample, operation));
-        let index = observed.iter().position(|it| it.class == class).unwrap_or_else(|| {
+        let index = observed.iter().position(|sample| sample.class == class).unwrap_or_else(|| {
             observed.push(LoadSample::new(class));
             observed.len() - 1
         });
@@ -76,22 +77,21 @@ impl Availability {
 
     /// Returns the clients for which an operation like those of `class`, of any size, has succeeded since the recovery.
     pub(crate) fn recovered_clients(&self, class: &RequestClass) -> Vec<String> {
-        let recovered = self.scope.clients.iter().filter(|it| self.attempts_like(class, it).has_recovered);
+        let recovered =
+            self.scope.clients.iter().filter(|client| self.attempts_like(class, client).has_recovered);
         recovered.map(|client| client.name.clone()).collect()
     }
 
     /// Returns the clients that have written since the recovery.
     pub(crate) fn recovered_writers(&self) -> Vec<String> {
+        // This class has no name, and so stands for any plain write.
         self.recovered_clients(&RequestClass::LargeValue)
     }
 
     /// Returns `sample` as it stands now, with the number of clients and of earlier requests.
     pub(crate) fn in_context(&self, sample: LoadSample) -> LoadSample {
-        LoadSample {
-            clients: self.recovered_clients(&sample.class).len(),
-            earlier: self.load.requests,
-            ..sample
-        }
+        let clients = self.recovered_clients(&sample.class).len();
+        LoadSample { clients, earlier: self.load.requests, ..sample }
     }
 
     fn attempts_like(&self, class: &RequestClass, client: &Participant) -> &AttemptCounts {

@@ -45,7 +45,7 @@ struct CapabilityAttempts {
     participants: BTreeMap<String, AttemptCounts>,
 }
 
-/// Which clients, servers and keys work.
+/// The attempts of each client, server and key, from which `outages.rs` and `probes.rs` decide what works.
 #[derive(Debug, Default)]
 pub struct Availability {
     policy: PartialOutages,
@@ -61,7 +61,7 @@ pub struct Availability {
     /// All writes, as if one client had made them.
     writes: AttemptCounts,
     keys: BTreeMap<String, AttemptCounts>,
-    rows: Vec<CapabilityAttempts>,
+    by_capability: Vec<CapabilityAttempts>,
     pub(crate) load: LoadRecord,
     /// The time from which operations show whether the system has recovered.
     recovered_from: Option<Duration>,
@@ -70,7 +70,7 @@ pub struct Availability {
     /// Whether something may have removed a member from the cluster on purpose.
     pub may_have_shrunk: bool,
     /// Whether a disk has failed or lost data, after which many databases refuse work on purpose.
-    pub may_refuse: bool,
+    pub may_refuse_writes: bool,
 }
 
 impl Availability {
@@ -81,35 +81,35 @@ impl Availability {
 
     /// Takes the latest attempts for the baseline. Call it before the first fault.
     pub fn take_baseline(&mut self) {
-        let found = self.measure(AttemptCounts::works, &|all| all.iter().any(|attempts| attempts.is_known()));
+        let found =
+            self.measure(AttemptCounts::works, |all| all.iter().any(|attempts| attempts.has_result()));
         self.baseline.extend(&found);
     }
 
     /// Measures, by the latest attempts, each capability for which every participant has a success or a failure.
     pub(crate) fn measure_survey(&self) -> Vec<Measurement> {
-        self.measure(AttemptCounts::works, &|all| {
-            !all.is_empty() && all.iter().all(|attempts| attempts.is_known())
+        self.measure(AttemptCounts::works, |all| {
+            !all.is_empty() && all.iter().all(|attempts| attempts.has_result())
         })
     }
 
     /// Measures what has succeeded in the latest examination.
     pub(crate) fn measure_recovery(&self) -> Vec<Measurement> {
-        self.measure(|attempts| attempts.has_recovered, &|all| {
-            all.iter().any(|attempts| attempts.has_recovered || attempts.is_down())
-        })
+        let is_decided = |attempts: &&AttemptCounts| attempts.has_recovered || attempts.is_down();
+        self.measure(|attempts| attempts.has_recovered, |all| all.iter().any(is_decided))
     }
 
     /// Counts the participants for which `works` holds, for each capability whose attempts satisfy `suffices`.
     fn measure(
         &self,
         works: fn(&AttemptCounts) -> bool,
-        suffices: &dyn Fn(&[&AttemptCounts]) -> bool,
+        suffices: impl Fn(&[&AttemptCounts]) -> bool,
     ) -> Vec<Measurement> {
         let mut found = Vec::new();
         for capability in self.scope.capabilities() {
             let asked = self.scope.asked_for(&capability).into_iter();
-            if suffices(&asked.map(|participant| self.attempts(&capability, participant)).collect::<Vec<_>>())
-            {
+            let attempts: Vec<_> = asked.map(|participant| self.attempts(&capability, participant)).collect();
+            if suffices(&attempts) {
                 found.push(Measurement { share: self.share(&capability, works), capability });
             }
         }
@@ -119,13 +119,12 @@ impl Availability {
     /// Notes that operations that begin from the time `from` on must work. Call it again after further faults.
     pub fn begin_recovered(&mut self, from: Duration) {
         self.recovered_from = Some(from);
-        self.load.observed.iter_mut().filter(|it| it.class.is_small()).for_each(LoadSample::clear);
-        let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
+        self.load.observed.iter_mut().filter(|sample| sample.class.is_small()).for_each(LoadSample::clear);
+        let participants = self.by_capability.iter_mut().flat_map(|row| row.participants.values_mut());
         for attempts in participants.chain(self.keys.values_mut()).chain([&mut self.writes]) {
             attempts.forget_recovery();
         }
-        // Some keys that seem to work are probed too, because the last fault may have broken them after their last
-        // write.
+        // Some keys that seem to work are probed too, since a fault may have broken them after their last write.
         let mut keys: Vec<_> = self.keys.iter().collect();
         keys.order_by_key(|(_, key)| std::cmp::Reverse(key.successes));
         let is_due = |rank, key: &AttemptCounts| !key.works() || rank < SAMPLED_KEYS && key.successes > 1;
@@ -148,11 +147,13 @@ impl Availability {
             let attempts = self.keys.entry(key.clone()).or_default();
             let failures = attempts.failures;
             attempts.add(operation, operation.ending, self.recovered_from);
-            attempts.failed_clients.extend((attempts.failures > failures).then(|| client.to_owned()));
+            if attempts.failures > failures {
+                attempts.failed_clients.push(client.to_owned());
+            }
         }
         if was_down && self.writes.has_recovered {
             // The outage of the whole system explains the failures so far.
-            let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
+            let participants = self.by_capability.iter_mut().flat_map(|row| row.participants.values_mut());
             for attempts in participants {
                 attempts.failures = attempts.failures.min(1);
             }
@@ -210,6 +211,7 @@ impl Availability {
         self.scope.category_of(&attempt.name).is_none_or(|category| category == OpCategory::Custom)
     }
 
+    /// Counts an attempt as a plain read or write, under its own name, or both. `through` selects clients or servers.
     fn count_request(&mut self, through: fn(RequestKind) -> Capability, name: &str, attempt: &Attempt) {
         if self.is_plain(attempt) {
             let request =
@@ -222,19 +224,19 @@ impl Availability {
     }
 
     fn count(&mut self, capability: Capability, name: &str, attempt: &Attempt, ending: OpEnding) {
-        let index = self.rows.iter().position(|row| row.capability == capability).unwrap_or_else(|| {
-            self.rows.push(CapabilityAttempts { capability, participants: BTreeMap::new() });
-            self.rows.len() - 1
-        });
-        self.rows[index].participants.entry(name.to_owned()).or_default().add(
-            attempt,
-            ending,
-            self.recovered_from,
-        );
+        let rows = &mut self.by_capability;
+let index = rows.iter().position(|row| row.capability == capability).unwrap_or(rows.len());
+if index == rows.len() {
+rows.push(CapabilityAttempts { capability, participants: BTreeMap::new() });
+}
+                self.by_capability.len() - 1
+            });
+        let attempts = rows[index].participants.entry(name.to_owned()).or_default();
+        attempts.add(attempt, ending, self.recovered_from);
     }
 
     fn attempts(&self, capability: &Capability, participant: &Participant) -> &AttemptCounts {
-        let row = self.rows.iter().find(|row| row.capability == *capability);
+        let row = self.by_capability.iter().find(|row| row.capability == *capability);
         row.and_then(|row| row.participants.get(&participant.name)).unwrap_or(AttemptCounts::NONE)
     }
 

@@ -39,11 +39,12 @@ impl Availability {
     /// failure of all writes, or at most one outage of clients or servers and one of a key.
     pub fn outages(&self) -> Vec<Outage> {
         if self.lacks_write() && self.writes.tries >= MIN_TRIES {
-            // `may_refuse` says that a disk has failed, after which a correct system may refuse writes.
-            let prevents_pass = !self.may_refuse || self.policy == PartialOutages::Fail;
+            // After a disk has failed, a correct system may refuse writes.
+            let prevents_pass = !self.may_refuse_writes || self.policy == PartialOutages::Fail;
             let error = self.writes.last_error.clone();
             return vec![Outage { gap: MissingEvidence::NoWriteAfterRecovery, prevents_pass, error }];
         }
+        // Capabilities are ordered from causes to effects. The first outage wins, preferably one that prevents a pass.
         let mut shortfalls = self.shortfalls();
         shortfalls.order_by_key(|found| found.capability.clone());
         let of_participants = shortfalls.iter().filter_map(|found| self.outage(found));
@@ -86,10 +87,10 @@ impl Availability {
     /// Counts the earlier successes of each kind of operation at which a client keeps failing.
     pub(crate) fn successes_of_failing_operations(&self) -> BTreeMap<String, u64> {
         let mut counts = BTreeMap::new();
-        for row in self.rows.iter().filter(|row| !self.failing(&row.capability).is_empty()) {
+        for row in self.by_capability.iter().filter(|row| !self.failing(&row.capability).is_empty()) {
             if let Capability::Clients(RequestKind::Operation(name)) = &row.capability {
-                counts
-                    .insert(name.clone(), row.participants.values().map(|attempts| attempts.successes).sum());
+                let successes = row.participants.values().map(|attempts| attempts.successes).sum();
+                counts.insert(name.clone(), successes);
             }
         }
         counts
@@ -97,9 +98,9 @@ impl Availability {
 
     /// Returns whether a server that replies without faults no longer does.
     pub fn has_lost_server(&self) -> bool {
-        self.shortfalls()
-            .iter()
-            .any(|found| found.capability == Capability::Replies && self.outage(found).is_some())
+        let is_lost =
+            |found: &Measurement| found.capability == Capability::Replies && self.outage(found).is_some();
+        self.shortfalls().iter().any(is_lost)
     }
 
     /// Returns the error of a participant that keeps failing at a capability.
@@ -150,7 +151,7 @@ impl Availability {
         error: Option<String>,
     ) -> Outage {
         let prevents_pass = match self.policy {
-            PartialOutages::Auto => is_certain && !self.may_refuse,
+            PartialOutages::Auto => is_certain && !self.may_refuse_writes,
             PartialOutages::Fail => true,
             PartialOutages::Warn => false,
         };

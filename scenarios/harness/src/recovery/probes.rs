@@ -1,5 +1,5 @@
 //! Chooses the probes, extra operations that test whether each client, server and key works, and decides when to give
-//! up.
+//! up. Each round has one probe for each *question* that is still open, such as "can this server write?".
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;
@@ -67,21 +67,20 @@ pub enum ProbeStep {
 }
 
 /// A question for probes to answer: whether a client or server can perform a kind of request, or write a key.
-struct ProbeGoal {
-    topic: ProbeSubject,
+struct ProbeQuestion {
+    topic: ProbeTopic,
     participant: Participant,
     times_asked: u64,
 }
 
-enum ProbeSubject {
+enum ProbeTopic {
     Capability(Capability),
     Key(String),
 }
 
-/// Rounds of probes, which continue until everything works or the time is over. They ask only what has not succeeded
-/// since the recovery.
+/// Rounds of probes for what has not succeeded since the recovery, until everything works or the time is over.
 pub struct ProbeRounds {
-    questions: Vec<ProbeGoal>,
+    questions: Vec<ProbeQuestion>,
     timeout: Duration,
     give_up_at: Duration,
     /// The indices of the questions that remain in this round.
@@ -89,9 +88,9 @@ pub struct ProbeRounds {
     /// The probe to return next. The previous probe was a write that prepared a key for it.
     prepared: Option<Probe>,
     /// The number of rounds since the last one in which something began to work.
-    rounds: u32,
+    rounds_without_progress: u32,
     /// The smallest number of unanswered questions at the start of any round. A new minimum counts as progress.
-    fewest: usize,
+    fewest_open: usize,
     /// The key that was probed last in this round.
     last_key: Option<String>,
 }
@@ -101,7 +100,7 @@ impl ProbeRounds {
     pub fn new(availability: &Availability, now: Duration, timeout: Duration) -> Self {
         let (scope, mut questions) = (&availability.scope, Vec::new());
         let mut ask = |topic, participant: &Participant| {
-            questions.push(ProbeGoal { topic, participant: participant.clone(), times_asked: 0 });
+            questions.push(ProbeQuestion { topic, participant: participant.clone(), times_asked: 0 });
         };
         let writes = Capability::Clients(RequestKind::Write);
         for capability in scope.capabilities() {
@@ -111,7 +110,7 @@ impl ProbeRounds {
                 Reverse(availability.answered_at.get(&participant.name).copied())
             });
             for participant in participants {
-                ask(ProbeSubject::Capability(capability.clone()), participant);
+                ask(ProbeTopic::Capability(capability.clone()), participant);
             }
             if capability == writes {
                 // The clients that have written last come first, since the others may wait for a follower.
@@ -119,7 +118,7 @@ impl ProbeRounds {
                 clients.order_by_key(|client| !availability.attempts(&writes, client).works());
                 for key in &availability.due_keys {
                     for client in clients.iter() {
-                        ask(ProbeSubject::Key(key.clone()), client);
+                        ask(ProbeTopic::Key(key.clone()), client);
                     }
                 }
             }
@@ -130,8 +129,8 @@ impl ProbeRounds {
             give_up_at: now + timeout,
             round: VecDeque::new(),
             prepared: None,
-            rounds: 0,
-            fewest: usize::MAX,
+            rounds_without_progress: 0,
+            fewest_open: usize::MAX,
             last_key: None,
         }
     }
@@ -146,20 +145,24 @@ impl ProbeRounds {
         let open = self.questions.iter().filter(|question| availability.is_open(question)).count();
         // The first write that succeeds opens further questions.
         let unanswered = open + if availability.lacks_write() { self.questions.len() } else { 0 };
-        if unanswered < self.fewest {
-            self.fewest = unanswered;
-            self.rounds = 0;
+        if unanswered < self.fewest_open {
+            self.fewest_open = unanswered;
+            self.rounds_without_progress = 0;
         }
-        let is_hopeless = || match availability.outages().iter().any(|outage| outage.prevents_pass) {
-            true => self.rounds >= MIN_ROUNDS && now >= self.give_up_at,
-            false => self.rounds >= ROUNDS_FOR_WARNING,
-        };
-        if open == 0 || is_hopeless() {
+        if open == 0 || self.is_hopeless(availability, now) {
             return None;
         }
-        let pause = FIRST_PAUSE * ((1 << self.rounds.min(MIN_ROUNDS)) - 1);
-        self.rounds += 1;
+        let pause = FIRST_PAUSE * ((1 << self.rounds_without_progress.min(MIN_ROUNDS)) - 1);
+        self.rounds_without_progress += 1;
         Some(ProbeStep::Pause(pause.min(MAX_PAUSE).min(self.timeout / MIN_ROUNDS)))
+    }
+
+    fn is_hopeless(&self, availability: &Availability, now: Duration) -> bool {
+        if availability.outages().iter().any(|outage| outage.prevents_pass) {
+            self.rounds_without_progress >= MIN_ROUNDS && now >= self.give_up_at
+        } else {
+            self.rounds_without_progress >= ROUNDS_FOR_WARNING
+        }
     }
 
     fn next_of_round(&mut self, availability: &Availability) -> Option<Probe> {
@@ -168,13 +171,10 @@ impl ProbeRounds {
             if !availability.is_open(question) {
                 continue;
             }
-            if let ProbeSubject::Key(key) = &question.topic {
+            if let ProbeTopic::Key(key) = &question.topic {
                 // Each failure may cost a timeout, and one key is enough for a verdict.
-                if self
-                    .last_key
-                    .as_ref()
-                    .is_some_and(|last| last != key && availability.keys[last].is_suspect())
-                {
+                let is_other_suspect = |last: &String| last != key && availability.keys[last].is_suspect();
+                if self.last_key.as_ref().is_some_and(is_other_suspect) {
                     continue;
                 }
                 self.last_key = Some(key.clone());
@@ -191,36 +191,35 @@ impl ProbeRounds {
     }
 }
 
-impl ProbeGoal {
+impl ProbeQuestion {
     fn probe(&self, availability: &Availability) -> Probe {
-        let task = match &self.topic {
-            ProbeSubject::Key(key) => ProbeOp::WriteKey(key.clone()),
-            ProbeSubject::Capability(Capability::Servers(request) | Capability::Clients(request)) => {
-                match request {
-                    RequestKind::Read => ProbeOp::Read,
-                    RequestKind::Write => ProbeOp::Write,
-                    RequestKind::Operation(name) => ProbeOp::Operation(name.clone()),
-                }
-            }
-            ProbeSubject::Capability(_) => ProbeOp::Read,
-        };
-        let is_directed =
-            matches!(self.topic, ProbeSubject::Capability(Capability::Replies | Capability::Servers(_)));
         let Participant { name, client, .. } = &self.participant;
-        let is_brief = matches!(&self.topic, ProbeSubject::Capability(capability) if availability.are_roles_filled(capability));
-        Probe { client: client.clone(), server: is_directed.then(|| name.clone()), task, is_brief }
+        let capability = match &self.topic {
+            ProbeTopic::Key(key) => return Probe::new(client.clone(), ProbeOp::WriteKey(key.clone())),
+            ProbeTopic::Capability(capability) => capability,
+        };
+        let task = match capability {
+            Capability::Servers(request) | Capability::Clients(request) => match request {
+                RequestKind::Read => ProbeOp::Read,
+                RequestKind::Write => ProbeOp::Write,
+                RequestKind::Operation(name) => ProbeOp::Operation(name.clone()),
+            },
+            Capability::Replies | Capability::Action(_) => ProbeOp::Read,
+        };
+        let server = matches!(capability, Capability::Replies | Capability::Servers(_)).then(|| name.clone());
+        Probe { client: client.clone(), server, task, is_brief: availability.are_roles_filled(capability) }
     }
 }
 
 impl Availability {
     /// Returns whether a probe could show something that is not known yet.
-    fn is_open(&self, ProbeGoal { topic, participant, times_asked }: &ProbeGoal) -> bool {
+    fn is_open(&self, ProbeQuestion { topic, participant, times_asked }: &ProbeQuestion) -> bool {
         // If a probe was requested but never attempted, the workload has no such operation.
         let is_pointless =
             |attempts: &AttemptCounts| attempts.has_recovered || *times_asked > 0 && attempts.tries == 0;
         let capability = match topic {
-            ProbeSubject::Key(key) => return self.writes.successes > 0 && !is_pointless(&self.keys[key]),
-            ProbeSubject::Capability(capability) => capability,
+            ProbeTopic::Key(key) => return self.writes.successes > 0 && !is_pointless(&self.keys[key]),
+            ProbeTopic::Capability(capability) => capability,
         };
         let attempts = self.attempts(capability, participant);
         if is_pointless(attempts) {
@@ -231,6 +230,7 @@ impl Availability {
                 .into_iter()
                 .any(|kind| self.attempts(&through(kind), participant).has_recovered)
         };
+        let servers = self.scope.servers.len() as u64;
         match capability {
             Capability::Clients(RequestKind::Write) if self.lacks_write() => true,
             // While all writes fail, nothing else is worth asking.
@@ -245,11 +245,7 @@ impl Availability {
                 // Ask each remaining participant once, because even a request that a follower ignores may crash it.
                 None if self.are_roles_filled(capability) => attempts.tries == 0,
                 // A client that searches for the leader gets one attempt for each server.
-                None if self.may_seek_leader(capability)
-                    && attempts.tries < self.scope.servers.len() as u64 =>
-                {
-                    true
-                }
+                None if self.may_seek_leader(capability) && attempts.tries < servers => true,
                 // Probe at least once, because the failures so far may be those of final reads long ago.
                 None => !attempts.is_down() || *times_asked == 0,
             },

@@ -1,5 +1,4 @@
-//! Lists the clients, servers and kinds of operations that the check of the recovery probes. Each front end fills it
-//! in.
+//! The clients, servers and kinds of operations that the check of the recovery probes. Each front end lists its own.
 
 use crate::outcome::{Capability, RequestKind};
 

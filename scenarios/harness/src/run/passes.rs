@@ -44,7 +44,9 @@ struct RehearsalResult {
 
 /// The rehearsals that a worker has made, by the JSON of their requests.
 #[derive(Default)]
-pub(crate) struct RehearsalCache(BTreeMap<String, RehearsalResult>);
+pub(crate) struct RehearsalCache {
+    results: BTreeMap<String, RehearsalResult>,
+}
 
 impl RehearsalCache {
     /// Tells a request how many servers and clients work in the shared rehearsal, if it needs and lacks these counts.
@@ -60,7 +62,7 @@ impl RehearsalCache {
             && request.rules.switches().uses_rehearsed_roles
             && !is_rehearsal
         {
-            let mut shared = rehearsal(request, &BTreeMap::new(), REHEARSAL_SEED, RunPass::REHEARSAL);
+            let mut shared = rehearsal_request(request, &BTreeMap::new(), REHEARSAL_SEED, RunPass::REHEARSAL);
             shared.rules.settings.pinned.clone_from(&request.rules.settings.pinned);
             request.role_counts = Some(self.rehearse(&shared, perform).role_counts);
         }
@@ -79,18 +81,12 @@ impl RehearsalCache {
             has_disturbed_setup |= run.examination.has_disturbed_setup;
             run
         });
-        let is_of_server = |failure: &Failure| {
-            use FailureSignature::{Assertion, Exit, Sanitizer, Signal};
-            matches!(failure.identity, Exit { .. } | Signal { .. } | Sanitizer { .. } | Assertion { .. })
-        };
-        if !has_disturbed_setup || run.verdict == Verdict::Holds {
+        if !has_disturbed_setup || run.verdict == Verdict::Holds || run.failures.iter().any(is_of_server) {
             return run;
         }
-        let repeated = rehearsal(request, &run.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
-        if run.failures.iter().any(is_of_server)
-            || run.verdict.is_failure()
-                && self.rehearse(&with_start(repeated, Condition::FormingCluster), perform).holds
-        {
+        // A rehearsal with a forming cluster repeats the setup. If that holds, the setup does not explain the failure.
+        let repeated = with_start(shared_rehearsal(request, &run), Condition::FormingCluster);
+        if run.verdict.is_failure() && self.rehearse(&repeated, perform).holds {
             return run;
         }
         let mut again = self.run_passes(&with_start(request.clone(), Condition::FormedCluster), perform);
@@ -99,7 +95,8 @@ impl RehearsalCache {
         again
     }
 
-    /// Runs a request, with the rehearsals and the second pass that it needs.
+    /// Runs the first pass, and a second if a rehearsal does better in the load (`load_in_doubt`) or in the probes and
+    /// actions (`second_pass`). Returns the result of the last pass.
     fn run_passes(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RunResult {
         // `Only` is the default. A request that names another pass runs just that one.
         if request.pass != RunPass::Only {
@@ -121,10 +118,10 @@ impl RehearsalCache {
             samples.clear();
         }
         let mut load = self.load_in_doubt(request, &mut first, samples, perform);
-        let warnings = match only_warns {
-            true => self.warnings_about_load(request, &mut first, std::mem::take(&mut load), perform),
-            false => Vec::new(),
-        };
+        let mut warnings = Vec::new();
+        if only_warns && !load.is_empty() {
+            warnings = self.warnings_about_load(request, &mut first, std::mem::take(&mut load), perform);
+        }
         let notes = warnings.into_iter().map(|warning| (warning, 1));
         let pass = match self.second_pass(request, &first, examination, perform) {
             Some(RunPass::Second(baseline)) => RunPass::Second(Baseline { load, ..baseline }),
@@ -140,7 +137,9 @@ impl RehearsalCache {
         }
         let has_baseline = pass != RunPass::Only;
         let mut second = perform(&RunRequest { pass, may_branch: false, ..request.clone() });
-        second.tested.notes.extend((!has_baseline).then(|| (NO_BASELINE.to_owned(), 1)));
+        if !has_baseline {
+            second.tested.notes.insert(NO_BASELINE.to_owned(), 1);
+        }
         second.tested.notes.extend(notes);
         second.costs.add(&first.costs);
         RunResult { examination: Examination::default(), ..second }
@@ -154,8 +153,7 @@ impl RehearsalCache {
         load: Vec<LoadSample>,
         perform: PerformRun<'_>,
     ) -> Baseline {
-        let shared = rehearsal(request, &first.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
-        let baseline = self.rehearse(&shared, perform).baseline.unwrap_or_default();
+        let baseline = self.rehearse(&shared_rehearsal(request, first), perform).baseline.unwrap_or_default();
         Baseline { measurements: Vec::new(), load, ..baseline }
     }
 
@@ -167,9 +165,6 @@ impl RehearsalCache {
         load: Vec<LoadSample>,
         perform: PerformRun<'_>,
     ) -> Vec<String> {
-        if load.is_empty() {
-            return Vec::new();
-        }
         let baseline = Baseline { only_warns: true, ..self.baseline_for_load(request, first, load, perform) };
         let run = perform(&RunRequest {
             schedule: request.schedule,
@@ -191,7 +186,7 @@ impl RehearsalCache {
     ) -> Vec<LoadSample> {
         let mut measure = |seed, classes, warm_up| {
             let pass = RunPass::experiment(Experiment::Load { classes, warm_up });
-            self.rehearse(&rehearsal(request, &first.settings, seed, pass), perform).load
+            self.rehearse(&rehearsal_request(request, &first.settings, seed, pass), perform).load
         };
         let is_worse = |after: &LoadSample, before: &LoadSample| {
             after.class == before.class && after.is_worse_than(before, Confidence::Hint)
@@ -208,7 +203,8 @@ impl RehearsalCache {
                 classes.push(sample.class.clone());
             }
         }
-        let mut own = measure(request.seed, classes, 2 * earlier);
+        let warm_up = 2 * earlier;
+let mut own = measure(request.seed, classes, warm_up);
         if own.is_empty() {
             first.tested.notes.insert(NO_BASELINE.to_owned(), 1);
         }
@@ -228,10 +224,10 @@ impl RehearsalCache {
         let Examination { shortfalls, mut repeated, successes, mut has_redirected, .. } = examination;
         // The examination after the faults may repeat actions and redirect requests, which could itself cause failures.
         // It cannot cause those of the history, which is complete by then.
-        let mut identities = first.failures.iter().map(|failure| &failure.identity);
-        if identities
-            .all(|it| matches!(it, FailureSignature::History { .. } | FailureSignature::Anomaly { .. }))
-        {
+        let is_of_history = |failure: &Failure| {
+            matches!(failure.identity, FailureSignature::History { .. } | FailureSignature::Anomaly { .. })
+        };
+        if first.failures.iter().all(is_of_history) {
             repeated.clear();
             has_redirected = false;
         }
@@ -244,15 +240,15 @@ impl RehearsalCache {
             !(baseline.exceeds(&shortfalls) || has_redirected && baseline.has_failed)
                 && repeated.iter().all(|action| baseline.is_repeatable(action))
         };
-        let shared = rehearsal(request, &first.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
-        if self.rehearse(&shared, perform).baseline.as_ref().is_some_and(confirms) {
+        if self.rehearse(&shared_rehearsal(request, first), perform).baseline.as_ref().is_some_and(confirms) {
             return None;
         }
         // Rehearse again with this seed and at least as many actions: a story may build another system for each seed,
         // and an action may succeed only a limited number of times.
-        let most = first.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
-        let thorough = RunPass::Rehearsal { repeats: most, operations: successes, experiment: None };
-        let own = rehearsal(request, &first.settings, request.seed, thorough);
+        let repeats =
+            first.tested.actions.values().map(|counts| counts.ok + counts.unknown + 1).max().unwrap_or(0);
+        let thorough = RunPass::Rehearsal { repeats, operations: successes, experiment: None };
+        let own = rehearsal_request(request, &first.settings, request.seed, thorough);
         match self.rehearse(&own, perform).baseline {
             Some(baseline) if confirms(&baseline) => None,
             Some(baseline) => Some(RunPass::Second(baseline)),
@@ -261,12 +257,12 @@ impl RehearsalCache {
     }
 
     fn rehearse(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RehearsalResult {
-        self.0.get(&key(request)).cloned().unwrap_or_else(|| self.remember(request, &perform(request)))
+        self.results.get(&key(request)).cloned().unwrap_or_else(|| self.remember(request, &perform(request)))
     }
 
     fn remember(&mut self, request: &RunRequest, run: &RunResult) -> RehearsalResult {
-        if self.0.len() == MAX_CACHED {
-            self.0.clear();
+        if self.results.len() == MAX_CACHED {
+            self.results.clear();
         }
         let has_failed =
             run.failures.iter().any(|failure| failure.verdict.is_failure() && !run.rules.knows(failure));
@@ -277,9 +273,20 @@ impl RehearsalCache {
             role_counts: RoleCounts::of(&run.examination, &run.failures),
             load: run.examination.load.clone(),
         };
-        self.0.insert(key(request), result.clone());
+        self.results.insert(key(request), result.clone());
         result
     }
+}
+
+/// Returns whether a failure is the program's own crash or assertion, for which the setup is never to blame.
+fn is_of_server(failure: &Failure) -> bool {
+    use FailureSignature::{Assertion, Exit, Sanitizer, Signal};
+    matches!(failure.identity, Exit { .. } | Signal { .. } | Sanitizer { .. } | Assertion { .. })
+}
+
+/// Returns the request for the rehearsal that all seeds with the settings of `run` share.
+fn shared_rehearsal(request: &RunRequest, run: &RunResult) -> RunRequest {
+    rehearsal_request(request, &run.settings, REHEARSAL_SEED, RunPass::REHEARSAL)
 }
 
 /// Adds to a rehearsal the findings of the experiments that it has asked for.
@@ -301,7 +308,7 @@ fn key(rehearsal: &RunRequest) -> String {
 }
 
 /// Returns the request that rehearses the story of `request` with these settings.
-fn rehearsal(
+fn rehearsal_request(
     request: &RunRequest,
     settings: &BTreeMap<String, String>,
     seed: u64,

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use stormglass_sim::time::{sleep, timeout};
 
-use super::recovery::READY_AGAIN;
 use super::{Participants, Phases};
 use crate::faults::actions::{ActionEnd, RunningAction};
 use crate::faults::membership::MemberStatus;
@@ -23,8 +22,8 @@ const LATE_REQUESTS: Duration = Duration::from_secs(10);
 const AFTER_ACTIONS: Duration = Duration::from_secs(1);
 
 impl Phases {
-    /// Lets the clients write after the last action, since what it has broken may only affect later writes. Like the
-    /// conditions of seeds, this exists only from edition 3 on, and not in a rehearsal.
+    /// Lets the clients write after the last action, since what it has broken may only affect later writes. Only runs
+    /// that draw conditions do so: those from edition 3 on that are no rehearsal.
     pub(super) async fn outlast_actions(&self, participants: &Participants) {
         if self.stage.context().conditions.are_drawn() && !self.faults.actions().all.is_empty() {
             self.finish_actions(participants).await;
@@ -32,19 +31,28 @@ impl Phases {
         }
     }
 
-    /// Returns when no action runs, and each server that has ever been a member is one.
+    /// Waits for the running actions, lets the removed servers join again, and repeats the actions that have timed out.
     pub(super) async fn finish_actions(&self, participants: &Participants) {
-        let (administrator, member_list) = (self.faults.administrator(), self.faults.member_list());
         self.await_actions(participants).await;
+        self.rejoin_members(participants).await;
+        self.repeat_timed_out_actions(participants).await;
+    }
+
+    async fn rejoin_members(&self, participants: &Participants) {
+        let member_list = self.faults.member_list();
         for server in member_list.all(MemberStatus::Removed) {
             // A request to leave that is still in flight could undo the join.
             if member_list.is_doubtful(server) {
                 sleep(LATE_REQUESTS).await;
             }
             self.world.note_on(server, "it is asked to join, since the storm is over");
-            administrator.add(server, None);
+            self.faults.administrator().add(server, None);
             self.await_actions(participants).await;
         }
+    }
+
+    /// Repeats each action that a timeout has cancelled. Only an attempt without faults shows whether it hangs.
+    async fn repeat_timed_out_actions(&self, participants: &Participants) {
         let timed_out = self.faults.take_timed_out_actions();
         // Wait for delayed requests of the cancelled actions, which could undo the repetitions below. A test with the
         // check `progress` has no such delays.
@@ -54,13 +62,12 @@ impl Phases {
         {
             sleep(LATE).await;
         }
-        // Only an attempt without faults shows whether an action hangs.
         for (name, target) in timed_out {
             if self.world.is_up(target) {
                 // A server that has just restarted would refuse it.
-                self.wait_until_ready(&participants.servers, READY_AGAIN).await;
+                self.wait_until_ready_again(participants).await;
                 sleep(self.plan.recovery).await;
-                administrator.repeat(&name, target);
+                self.faults.administrator().repeat(&name, target);
                 self.await_actions(participants).await;
             }
         }
@@ -77,7 +84,7 @@ impl Phases {
         if is_idle() || timeout(self.plan.deadline, end()).await.is_ok() {
             return;
         }
-        self.abandon_commands();
+        self.abandon_actions_that_may_hang();
         let Some(running) = self.faults.actions().running.values().next().cloned() else {
             return;
         };
@@ -91,8 +98,8 @@ impl Phases {
         self.evidence.stall(&claim, witness, &[self.world.name(running.target)]).await;
     }
 
-    /// Stops waiting for the commands that could hang in a correct system.
-    fn abandon_commands(&self) {
+    /// Stops waiting for the actions that could hang in a correct system too, unless the test is strict.
+    fn abandon_actions_that_may_hang(&self) {
         let running = self.faults.actions().running.clone();
         for (key, RunningAction { name, .. }) in running {
             if self.faults.actions().may_hang(&name) && !self.plan.strictness.is_strict {
@@ -105,23 +112,19 @@ impl Phases {
         }
     }
 
-    fn describe_action(
-        &self,
-        participants: &Participants,
-        RunningAction { name, target, since, attempts, .. }: &RunningAction,
-    ) -> String {
+    fn describe_action(&self, participants: &Participants, running: &RunningAction) -> String {
+        let RunningAction { name, target, since, attempts, .. } = running;
         let (server, waited) = (self.world.name(*target), span(self.world.now() - *since));
         let mut lines = vec![format!(
             "`{name}` of {server} has not finished after {waited} (`deadline` gives more time)"
         )];
         if !attempts.values().any(|outcome| *outcome == ActionEnd::Done) {
-            lines.extend(
-                attempts
-                    .iter()
-                    .map(|(node, it)| format!("{} {:.300}", self.world.name(*node), it.describe())),
-            );
+            for (node, outcome) in attempts {
+                lines.push(format!("{} {:.300}", self.world.name(*node), outcome.describe()));
+            }
         }
-        let obstacle = participants.servers.iter().find(|it| it.id() == *target).and_then(|it| it.obstacle());
+        let target = participants.servers.iter().find(|server| server.id() == *target);
+let obstacle = target.and_then(|target| target.obstacle());
         lines.extend(obstacle.map(|obstacle| format!("{server} {obstacle}")));
         printable(&lines.join("\n")) + &(self.last_lines)(&[])
     }

@@ -103,8 +103,7 @@ impl ReplyTally {
             .map(|(name, _)| name.clone())
     }
 
-    /// Returns the evidence for the verdict, given how many writes were acknowledged, and how many of
-    /// those were not read afterwards.
+    /// Returns the evidence for the verdict. Of the acknowledged `writes`, `unread_writes` were not read afterwards.
     pub fn evidence(&self, writes: u64, unread_writes: u64) -> verdict::AnswerSummary {
         let Self { answered, last_read, first_write, has_called_write, .. } = *self;
         verdict::AnswerSummary { answered, last_read, has_called_write, first_write, writes, unread_writes }

@@ -25,7 +25,7 @@ pub(super) struct Cancellation {
 }
 
 impl Cancellation {
-    /// Has the client `name` perform a call, which gets its `timeout` or a shorter one. `random` decides.
+    /// Performs a call of the client `name`. If a shortened `timeout` cuts it off, that is recorded as a fault.
     pub(super) async fn perform(
         &mut self,
         stage: &Stage,
@@ -34,8 +34,8 @@ impl Cancellation {
         timeout: Duration,
         random: u64,
     ) -> OpEnding {
-        let (world, abandon_after) =
-            (stage.world(), self.abandonment_delay(stage, random).filter(|delay| *delay < timeout));
+        let world = stage.world();
+        let abandon_after = self.abandonment_delay(stage, random).filter(|delay| *delay < timeout);
         let called_at = world.now();
         let ending = call(abandon_after.unwrap_or(timeout)).await;
         let took = world.now() - called_at;
@@ -49,11 +49,13 @@ impl Cancellation {
         ending
     }
 
+    /// Draws when to abandon the next call, if at all: after up to twice the time of the latest one.
     fn abandonment_delay(&self, stage: &Stage, random: u64) -> Option<Duration> {
-        let latest = self.latest.filter(|_| stage.context().faults.abandons_calls())?;
+        let latest = self.latest?;
+        // The rotation keeps these draws apart from those of the operation, which also come from `random`.
         let rng = &mut SmallRng(random.rotate_left(32));
-        let is_impatient =
-            self.abandoned < MAX_ABANDONED && rng.percent(PERCENT) && stage.fault_enabled(FAULT);
-        is_impatient.then(|| latest * rng.below(2000) as u32 / 1000)
+        let may_abandon = stage.context().faults.abandons_calls() && self.abandoned < MAX_ABANDONED;
+        let abandons = may_abandon && rng.percent(PERCENT) && stage.fault_enabled(FAULT);
+        abandons.then(|| latest * rng.below(2000) as u32 / 1000)
     }
 }

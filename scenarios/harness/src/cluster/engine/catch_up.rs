@@ -1,5 +1,4 @@
-//! Limits how long a client repeats a final read that lacks acknowledged writes, because its replica may still catch
-//! up.
+//! Limits how long a client repeats a final read that lacks acknowledged writes, while its replica may catch up.
 
 use std::cell::Cell;
 use std::time::Duration;

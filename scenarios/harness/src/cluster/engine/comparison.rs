@@ -1,5 +1,5 @@
-//! Compares the errors of ordinary load after the recovery with those without faults. The probes show that a request
-//! can succeed; this shows an outage that depends on the request, or that affects only a share of the requests.
+//! The step after the probes that compares the errors of ordinary requests with those without faults. The probes show
+//! that a request can succeed; this shows an outage that affects only one *class* of requests, or only a share of them.
 //!
 //! ```text
 //! first pass:   each class again ── no error ──► done
@@ -7,8 +7,8 @@
 //! second pass:  samples until the deadline ── one is no worse ──► done
 //!                     └─► a large sample decides
 //! ```
-//! Before edition 3 a seed sends no further request, since that could fail it. Its first pass only lists the errors that
-//! it has seen anyway, and the samples are taken in a run of their own, which yields nothing but warnings.
+//! Before edition 3 a seed sends no further request, since that could fail it. Its first pass only lists the errors
+//! that it has seen anyway, and the samples are taken in a run of their own, which yields nothing but warnings.
 
 use std::time::Duration;
 
@@ -43,40 +43,34 @@ impl Phases {
         participants: &Participants,
         examiner: &Examiner<'_>,
     ) -> Option<Outage> {
-        let is_binding = self.stage.context().edition().compares_load;
+        let may_fail_run = self.stage.context().edition().compares_load;
         if !self.stage.context().switches().samples_load
             || participants.server_nodes().any(|node| self.stage.is_damaged(node))
             || !self.meter.with(|availability| availability.outages().is_empty())
         {
             return None;
         }
-        let RunPass::Second(baseline) = &self.pass else {
-            if self.pass == RunPass::First {
-                let samples = if is_binding {
-                    examiner.samples_with_errors().await
-                } else {
-                    examiner.observed_errors()
-                };
-                self.evidence.add_load_samples(samples, !is_binding);
-            }
-            return None;
-        };
+        if self.pass == RunPass::First {
+            let samples =
+                if may_fail_run { examiner.samples_with_errors().await } else { examiner.observed_errors() };
+            self.evidence.add_load_samples(samples, !may_fail_run);
+        }
+        let RunPass::Second(baseline) = &self.pass else { return None };
         for before in &baseline.load {
             let Some(after) = self.lasting_errors(examiner, before).await else { continue };
-            let is_custom = self.meter.with(|it| it.category_of(&after.class)) == Some(OpCategory::Custom);
+            let category = self.meter.with(|availability| availability.category_of(&after.class));
+let is_custom = category == Some(OpCategory::Custom);
             if is_custom && after.percent() < CUSTOM_PERCENT {
                 continue;
             }
-            let gap = MissingEvidence::MoreErrors {
+            let missing = MissingEvidence::MoreErrors {
                 requests: after.class.to_string(),
                 percent: after.percent(),
                 percent_before: before.percent(),
             };
-            let outage = self.meter.with(|availability| {
-                let is_certain = !is_custom && !availability.may_have_shrunk;
-                availability.partial_outage(gap, is_certain, after.telling_error(before))
-            });
-            if is_binding {
+            let is_certain = !is_custom && !self.meter.with(|availability| availability.may_have_shrunk);
+let outage = self.outage(missing, is_certain, after.telling_error(before));
+            if may_fail_run {
                 return Some(outage);
             }
             let error = outage.error.map(|error| format!(": {error}")).unwrap_or_default();
@@ -91,9 +85,8 @@ impl Phases {
         loop {
             let is_over = self.world.now() >= give_up_at;
             // A small sample may fall between two bursts of errors, so only a large one decides.
-            if is_over
-                || !examiner.sample(&before.class, SMALL_SAMPLE).await.is_worse_than(before, Confidence::Hint)
-            {
+            let take_small = || examiner.sample(&before.class, SMALL_SAMPLE);
+if is_over || !take_small().await.is_worse_than(before, Confidence::Hint) {
                 let after = examiner.sample(&before.class, LARGE_SAMPLE).await;
                 let is_worse = after.is_worse_than(before, Confidence::Verdict);
                 if is_over || !is_worse {
@@ -114,9 +107,8 @@ impl Examiner<'_> {
     async fn samples_with_errors(&self) -> Vec<LoadSample> {
         let classes = self.availability.borrow().load.classes();
         for class in classes {
-            if !class.is_small()
-                || self.availability.borrow().category_of(&class) == Some(OpCategory::BuiltIn)
-            {
+            let category = self.availability.borrow().category_of(&class);
+if !class.is_small() || category == Some(OpCategory::BuiltIn) {
                 self.sample(&class, RESENT).await;
             }
         }
@@ -131,11 +123,12 @@ impl Examiner<'_> {
         samples
     }
 
-    /// Returns the errors that the run has met anyway. A single one of a small request is too common to justify more runs.
+    /// Returns the errors that the run has met anyway. One error of a small request is too common to count.
     pub(super) fn observed_errors(&self) -> Vec<LoadSample> {
         let availability = self.availability.borrow();
-        let observed = availability.load.observed.iter();
-        let suspects = observed.filter(|it| it.failures > u64::from(it.class.is_small()));
+        let is_suspect =
+            |sample: &&LoadSample| sample.failures >= if sample.class.is_small() { 2 } else { 1 };
+        let suspects = availability.load.observed.iter().filter(is_suspect);
         suspects.map(|sample| availability.in_context(sample.clone())).collect()
     }
 
@@ -158,6 +151,7 @@ impl Examiner<'_> {
     pub(super) async fn rehearse_classes(&self) {
         let classes = || self.availability.borrow().load.classes();
         let clients = self.availability.borrow().recovered_writers();
+        // Discover the classes, by asking for a request of a new one until the workload has none.
         while self.send(&clients, &WantedOp::Except(classes()), 1).await {}
         // The examination has tried the small ones.
         'classes: for class in classes().into_iter().filter(|class| !class.is_small()) {

@@ -1,4 +1,4 @@
-//! Checks after the storm that the replicas of each group eventually report the same state.
+//! The step after the final reads that checks whether the replicas of each group eventually report the same state.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ impl Phases {
     pub(super) async fn converge(&self, participants: &Participants) -> bool {
         let mut failures = Vec::new();
         for group in participants.groups_with_state() {
-            failures.extend(self.compare(&group).await);
+            failures.extend(self.await_agreement(&group).await);
         }
         let agree = failures.is_empty();
         // The run continues, so that the history is checked with its final reads.
@@ -44,21 +44,23 @@ impl Phases {
         !(has_left || server.is_spare() || self.stage.is_damaged(id))
     }
 
-    async fn compare(&self, group: &[Rc<dyn Server>]) -> Option<Failure> {
+    /// Asks the replicas for their states, with growing pauses, until all agree. Returns a failure at the deadline.
+    async fn await_agreement(&self, group: &[Rc<dyn Server>]) -> Option<Failure> {
         let name = group[0].group();
         let (mut since, mut pause) = (self.world.now(), RETRY);
+        let ask = async |server: &Rc<dyn Server>| ReplicaState {
+            server: self.world.name(server.id()),
+            state: server.state().await,
+        };
         loop {
-            let describe = async |server: &Rc<dyn Server>| ReplicaState {
-                server: self.world.name(server.id()),
-                state: server.state().await,
-            };
-            let all = join_all(group.iter().filter(|it| self.must_agree(it.as_ref())).map(describe)).await;
-            for error in all.iter().filter_map(|it| it.state.as_ref().err()) {
+            let answers =
+                join_all(group.iter().filter(|server| self.must_agree(server.as_ref())).map(ask)).await;
+            for error in answers.iter().filter_map(|answer| answer.state.as_ref().err()) {
                 self.evidence.quote_error("state", error);
             }
-            let states = Vec::from_iter(all.iter().filter_map(|it| it.state.as_deref().ok()));
+            let states: Vec<_> = answers.iter().filter_map(|answer| answer.state.as_deref().ok()).collect();
             let differ = states.iter().any(|state| *state != states[0]);
-            if !differ && states.len() == all.len() {
+            if !differ && states.len() == answers.len() {
                 self.record_agreement(name, &states);
                 return None;
             }
@@ -66,41 +68,30 @@ impl Phases {
             if self.stage.use_fair_schedule() {
                 since = self.world.now();
             } else if self.world.now() - since >= self.plan.deadline {
-                let (verdict, check, claim) = match differ {
-                    true => (
-                        Verdict::Liveness,
-                        ViolationKind::Converges.name(),
-                        format!("the replicas of `{name}` have the same state"),
-                    ),
-                    false => (
-                        Verdict::Undecided,
-                        "convergence",
-                        format!("every replica of `{name}` describes its state"),
-                    ),
-                };
-                let waited = span(self.plan.deadline);
-                let witness = format!(
-                    "the replicas' answers after {waited} (`deadline` gives more time):{}",
-                    witness(&all, &states)
-                );
-                return Some(Failure::new(verdict, Violation::new(check, claim, witness)));
+                let (waited, lines) = (span(self.plan.deadline), describe_states(&answers, &states));
+                let witness =
+                    format!("the replicas' answers after {waited} (`deadline` gives more time):{lines}");
+                let (verdict, check, claim) = if differ {
+let claim = format!("the replicas of `{name}` have the same state");
+(Verdict::Liveness, ViolationKind::Converges.name(), claim)
+} else {
+(Verdict::Undecided, "convergence", format!("every replica of `{name}` describes its state"))
+};
+return Some(Failure::new(verdict, Violation::new(check, claim, witness)));
             }
             sleep(pause).await;
             pause = MAX_PAUSE.min(2 * pause);
         }
     }
 
-    /// Records that the replicas agree. Some run of a campaign must compare at least two states that are not empty, or
-    /// convergence was not tested.
+    /// Records that the replicas agree. That tests something only if there are two states that are not empty.
     fn record_agreement(&self, group: &str, states: &[&str]) {
         let event = format!("two replicas of `{group}` describe a state that is not empty");
         if states.len() > 1 && !states[0].trim().is_empty() {
             if reads_like_error(states[0]) {
-                let note = format!(
-                    "the replicas of `{group}` agree on what looks like an error: {:?}",
-                    excerpt(states[0])
-                );
-                self.evidence.note(note);
+                let state = excerpt(states[0]);
+                self.evidence
+                    .note(format!("the replicas of `{group}` agree on what looks like an error: {state:?}"));
             }
             self.require_once(event, None);
             self.evidence.check_ran(&format!("the convergence of `{group}`"));
@@ -116,7 +107,7 @@ impl Phases {
 pub fn reads_like_error(output: &str) -> bool {
     let mut words = output.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
     let (Some(first), Some(second)) = (words.next(), words.next()) else { return false };
-    let is_among = |word: &str, all: &[&str]| all.iter().any(|it| word.eq_ignore_ascii_case(it));
+    let is_among = |word: &str, all: &[&str]| all.iter().any(|other| word.eq_ignore_ascii_case(other));
     let rest = output.split_once(first).map_or("", |(_, rest)| rest);
     let value = rest.trim_start_matches(['"', '\'']).trim_start_matches([':', '=', ' ']);
     // Fields such as `"error": ""` and `error=0` report a success.
@@ -127,16 +118,16 @@ pub fn reads_like_error(output: &str) -> bool {
 }
 
 /// Returns a line for each server, which shows its state around the first difference. Each follows a line break.
-fn witness(all: &[ReplicaState], states: &[&str]) -> String {
+fn describe_states(all: &[ReplicaState], states: &[&str]) -> String {
     let common =
         |state: &&str| state.chars().zip(states[0].chars()).take_while(|(one, other)| one == other).count();
-    let skipped =
-        states.iter().filter(|it| **it != states[0]).map(common).min().unwrap_or(0).saturating_sub(CONTEXT);
+    let first_difference = states.iter().filter(|state| **state != states[0]).map(common).min();
+let skipped = first_difference.unwrap_or(0).saturating_sub(CONTEXT);
     let line = |ReplicaState { server, state }: &ReplicaState| {
         let text = match state {
             Ok(state) => {
                 let mut rest = state.chars().skip(skipped);
-                let shown = String::from_iter(rest.by_ref().take(SHOWN));
+                let shown: String = rest.by_ref().take(SHOWN).collect();
                 let [before, after] =
                     [skipped > 0, rest.next().is_some()].map(|is_cut| if is_cut { "…" } else { "" });
                 format!("{server} has {before}{shown}{after}")

@@ -1,4 +1,6 @@
-//! Gives generated operations to clients: at a varying pace until the storm is over, and then final reads and probes.
+//! Gives generated operations to clients, here called *adapters*. The task of each runs [`Driver::operate`] until the
+//! phases call `pause`. It then runs [`Driver::finish`], to perform the final reads and probes that the phases send it
+//! with `begin_reads` and `probe`, until they call `dismiss`.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,9 +29,8 @@ pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a final read is tried again.
 pub const RETRY: Duration = Duration::from_secs(1);
 
-/// How long to retry an unanswered final read under `GroupDamage::HalfOrMore`. Servers with damaged data
-/// may refuse to run, so the answer may never come.
-const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long to retry an unanswered final read if servers have lost data, or if the adapter still seeks the leader.
+const READ_RETRY_TIME: Duration = Duration::from_secs(15);
 
 /// How long an adapter retries a final read before it may leave the reads to another that has completed them. Its
 /// server may be a follower that never serves reads.
@@ -51,6 +52,13 @@ pub enum Purpose {
     Workload,
     /// It finds out what works.
     Probe(ProbeLog),
+}
+
+impl Purpose {
+    /// Returns whether the operation becomes a part of the checked history.
+    pub(crate) fn is_checked(self) -> bool {
+        self != Purpose::Probe(ProbeLog::InTrace)
+    }
 }
 
 /// Where a probe is recorded. It never counts for the check `progress`.
@@ -119,8 +127,7 @@ pub trait Adapter {
 pub(super) enum GroupDamage {
     /// No server has lost data. Every adapter that can read must complete its final reads.
     None,
-    /// Fewer than half have lost data. They may never recover, so only one adapter must complete
-    /// its final reads.
+    /// Fewer than half have lost data. They may never recover, so only one adapter must complete its final reads.
     Minority,
     /// At least half have lost data. There may be no quorum, so all adapters may give up.
     HalfOrMore,
@@ -133,7 +140,9 @@ enum FinalTask {
 }
 
 /// The queue from which one adapter receives its final reads and probes.
-pub struct FinalTasks(mpsc::UnboundedReceiver<FinalTask>);
+pub struct FinalTasks {
+    queue: mpsc::UnboundedReceiver<FinalTask>,
+}
 
 /// What the adapters of a run share.
 pub struct Driver {
@@ -189,7 +198,7 @@ impl Driver {
     pub async fn operate(&self, name: &str, adapter: &mut impl Adapter, pace: Pace) -> FinalTasks {
         let stream = self.stage.world().stream(&format!("workload/{name}"));
         let step = format!("operations/{name}");
-        let (sender, orders) = mpsc::unbounded();
+        let (sender, queue) = mpsc::unbounded();
         let (client, mut was_answered) = (self.adapters.borrow().len(), false);
         self.adapters.borrow_mut().insert(name.to_owned(), sender);
         self.busy.update(|busy| busy + 1);
@@ -233,10 +242,10 @@ impl Driver {
         while self.busy.get() > 0 {
             sleep(RESTART).await;
         }
-        FinalTasks(orders)
+        FinalTasks { queue }
     }
 
-    /// Waits for a client's next operation. A long pause ends with the ordinary operations, or it would look like a stall.
+    /// Waits for a client's next operation. `pause` cuts a long wait short, which would otherwise look like a stall.
     async fn wait(&self, waiting: IdleClient) -> Option<Bias> {
         if waiting.pace.pause <= SLOW_PAUSE || !self.stage.context().switches().wakes_slow_clients {
             return self.pacer.wait(waiting).await;
@@ -253,10 +262,10 @@ impl Driver {
     }
 
     /// Makes the adapter `name` perform its final reads and probes, until it is dismissed.
-    pub async fn finish(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, mut orders: FinalTasks) {
+    pub async fn finish(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, mut tasks: FinalTasks) {
         let mut rng = SmallRng(self.stage.world().now().as_nanos() as u64);
-        while let Some(order) = orders.0.next().await {
-            match order {
+        while let Some(task) = tasks.queue.next().await {
+            match task {
                 FinalTask::Read(damage) => {
                     self.read(name, adapter, pace, damage).await;
                     self.reading.borrow_mut().retain(|other| other != name);
@@ -268,6 +277,7 @@ impl Driver {
         }
     }
 
+    /// Performs the operation that a probe names. For `ProbeOp::Drawn`, it draws ordinary ones until one is wanted.
     async fn perform_probe(
         &self,
         adapter: &mut impl Adapter,
@@ -286,10 +296,11 @@ impl Driver {
             WantedOp::Of(_) => Some(0),
             WantedOp::Except(_) => self.plan.weights.read_percent,
         };
-        let (bias, mut rng) =
-            (Bias { read_percent, has_all_features: true, ..Bias::default() }, SmallRng(random));
+        let bias = Bias { read_percent, has_all_features: true, ..Bias::default() };
+        let mut rng = SmallRng(random);
         let op = (0..MAX_DRAWS).find_map(|_| {
-            Some(adapter.next(rng.below(u64::MAX), bias)).filter(|op| wanted.accepts(&adapter.class_of(op)))
+            let op = adapter.next(rng.below(u64::MAX), bias);
+            wanted.accepts(&adapter.class_of(&op)).then_some(op)
         })?;
         // One adapter acts at a time, so this keeps the rate that all have together.
         let pause = pace.pause / self.adapters.borrow().len() as u32;
@@ -312,8 +323,7 @@ impl Driver {
             if index == 1 && damage == GroupDamage::None && !self.claim_server(name) {
                 return;
             }
-            let give_up_at = world.now() + DAMAGED_TIMEOUT.min(self.plan.deadline / 4);
-            let skip_at = world.now() + FOLLOWER_TIMEOUT.min(self.plan.deadline / 4);
+            let began = world.now();
             loop {
                 let is_answered = adapter.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await.is_answer();
                 if is_answered && let Some(next) = adapter.continuation(&read) {
@@ -324,29 +334,31 @@ impl Driver {
                     break;
                 }
                 sleep(RETRY).await;
-                let may_give_up = match damage {
-                    GroupDamage::None if is_answered || self.must_all_read.get() || !self.has_any_read() => {
-                        false
-                    }
-                    GroupDamage::None => {
-                        let skips = world.now() >= if self.may_seek_leader() { give_up_at } else { skip_at };
-                        self.has_skipped_reads.update(|has| has || skips);
-                        skips
-                    }
-                    GroupDamage::Minority => self.has_any_read(),
-                    // Time out only if the read is unanswered. A damaged server may refuse to
-                    // answer, but a stale answer must still be retried and checked.
-                    GroupDamage::HalfOrMore => {
-                        self.has_any_read() || !is_answered && world.now() >= give_up_at
-                    }
-                };
-                if may_give_up {
+                if self.gives_up_reads(damage, is_answered, world.now() - began) {
                     return;
                 }
             }
             self.final_reads.update(|count| count + 1);
         }
         self.has_any_read.set(true);
+    }
+
+    /// Decides whether an adapter ends its final reads, after it has repeated one for the time `waited`. If that read
+    /// `is_answered`, the answer was stale.
+    fn gives_up_reads(&self, damage: GroupDamage, is_answered: bool, waited: Duration) -> bool {
+        let has_waited = |limit: Duration| waited >= limit.min(self.plan.deadline / 4);
+        match damage {
+            GroupDamage::None if is_answered || self.must_all_read.get() || !self.has_any_read() => false,
+            GroupDamage::None => {
+                let skips =
+                    has_waited(if self.may_seek_leader() { READ_RETRY_TIME } else { FOLLOWER_TIMEOUT });
+                self.has_skipped_reads.update(|has_skipped| has_skipped || skips);
+                skips
+            }
+            GroupDamage::Minority => self.has_any_read(),
+            // A damaged server may refuse to answer, but a stale answer must still be retried and checked.
+            GroupDamage::HalfOrMore => self.has_any_read() || !is_answered && has_waited(READ_RETRY_TIME),
+        }
     }
 
     /// Returns whether an adapter whose reads fail is probably still trying one server after the other.
@@ -356,8 +368,10 @@ impl Driver {
 
     /// Returns `false` if another adapter already makes the same final reads on the server of this one.
     fn claim_server(&self, name: &str) -> bool {
-        let host = self.stage.world().id(name).filter(|_| self.plan.reads_once_per_server);
-        let server = host.and_then(|host| self.meter.latest_server(host));
+        if !self.plan.reads_once_per_server {
+            return true;
+        }
+        let server = self.stage.world().id(name).and_then(|host| self.meter.latest_server(host));
         server.is_none_or(|server| self.read_servers.borrow_mut().insert(server))
     }
 

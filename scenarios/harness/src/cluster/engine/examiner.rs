@@ -1,5 +1,5 @@
-//! Sends the probes that [`recovery`](crate::recovery) asks for in a simulated world, to find out which operations
-//! work.
+//! Sends the probes that [`recovery`](crate::recovery) asks for. One *examination* tries each kind of operation through
+//! each client and server. A rehearsal's is the *baseline*, and what falls short of that after a storm is an outage.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -53,11 +53,11 @@ impl Examiner<'_> {
             *transcript = self.probe(REHEARSAL_TIMEOUT).await;
             let found = self.availability.borrow().measure_recovery();
             stable.clone_from(&found);
-            stable.retain(|it| previous.contains(it));
+            stable.retain(|found| previous.contains(found));
             if stable == found {
                 break;
             }
-            if found.iter().any(|it| it.share != WorkingShare::All) {
+            if found.iter().any(|found| found.share != WorkingShare::All) {
                 sleep(SETTLING).await;
             }
             previous = found;
@@ -75,15 +75,13 @@ impl Examiner<'_> {
         self.stage.world().note("the clients probe whether everything works again");
         self.probe(timeout).await;
         let availability = self.availability.borrow();
-        let outages = availability.outages();
-        let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
-        outages.into_iter().for_each(|outage| strictness.report_outage(self.stage, outage));
+        let may_pass = strictness.report_outages(self.stage, availability.outages());
         let evidence = &self.stage.context().evidence;
         // A rehearsal adds these results to its baseline, because some requests are only made after the final reads.
         if evidence.has_baseline() {
             evidence.extend_baseline(&availability.measure_recovery());
         } else if pass == RunPass::First && may_pass {
-            // A seed's first pass lists what its own baseline does not cover, for the comparison with the rehearsal.
+            // A seed runs again if the rehearsal does better than this first pass. So list what only some could do.
             let is_new = |found: &Measurement| availability.baseline.share_of(&found.capability).is_none();
             let found = availability.shortfalls().into_iter().chain(availability.filled_roles());
             evidence.add_shortfalls(found.filter(is_new));
@@ -92,7 +90,7 @@ impl Examiner<'_> {
         may_pass
     }
 
-    /// Performs one examination. In a rehearsal, it returns the last answer to each probe.
+    /// Performs one examination. In a rehearsal, it returns the last answer to each probe, for the transcript.
     pub(super) async fn probe(&self, timeout: Duration) -> Vec<RehearsalStep> {
         let world = self.stage.world();
         let mut probes = ProbeRounds::new(&self.availability.borrow(), world.now(), timeout);

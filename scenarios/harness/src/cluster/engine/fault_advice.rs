@@ -1,5 +1,5 @@
-//! Advice about a test's faults, which its rehearsal gives from edition 3 on: which of the default kinds the test leaves
-//! out, and what it costs to stretch its storm with idle periods.
+//! Advice about a test's faults, which its rehearsal gives from edition 3 on: which of the default kinds the test
+//! leaves out, and what it costs to stretch its storm with idle periods.
 
 use super::{ClusterFrontEnd, Participants, Phases};
 use crate::story::context::added_events;

@@ -24,8 +24,7 @@ pub struct OpWeights {
     pub is_steady: bool,
 }
 
-/// The request pattern of the clients during one phase. The default uses the story's request rate
-/// and an unbiased mix of operations.
+/// The requests of the clients during one phase. The default has the story's rate and an unbiased mix of operations.
 #[derive(Clone, Copy, Default)]
 pub(super) struct LoadPattern {
     /// Whether the clients stop their regular requests.
@@ -53,7 +52,7 @@ pub(super) struct LoadSchedule {
     /// This seed's base load. A phase may turn it into a burst, silence, only reads or only writes.
     usual: LoadPattern,
     /// The length of each phase, or `None` if this seed uses the `usual` load throughout.
-    length: Option<Duration>,
+    phase_length: Option<Duration>,
     /// The seed from which the load of each phase is derived.
     salt: u64,
 }
@@ -71,36 +70,30 @@ impl LoadSchedule {
             keys: rng.pick(&[KeySpread::Few, KeySpread::Few, KeySpread::Hot, KeySpread::Many])?,
             ..Bias::default()
         };
-        let duration = during.end - during.start;
-        Some(Self {
-            during,
-            usual: LoadPattern {
-                bias,
-                follows_faults: rng.percent(50),
-                is_burst: rng.percent(10),
-                ..LoadPattern::default()
-            },
-            length: Some(rng.divide_by_up_to(duration / 4, 4)).filter(|_| rng.percent(60)),
-            salt: rng.below(u64::MAX),
-        })
+        let (follows_faults, is_burst) = (rng.percent(50), rng.percent(10));
+let usual = LoadPattern { bias, follows_faults, is_burst, is_silent: false };
+        // A phase is at most a quarter of the storm. Its length is drawn even if the seed has no phases.
+        let length = rng.divide_by_up_to((during.end - during.start) / 4, 4);
+        let has_phases = rng.percent(60);
+        Some(Self { during, usual, phase_length: has_phases.then_some(length), salt: rng.below(u64::MAX) })
     }
 
+    /// Returns the load of the phase that contains the time `now`.
     pub(super) fn at(&self, now: Duration) -> LoadPattern {
         if !self.during.contains(&now) {
             return LoadPattern::default();
         }
-        let usual = self.usual;
-        let phase = self
-            .length
-            .and_then(|length| (now - self.during.start).as_nanos().checked_div(length.as_nanos()));
-        let reading =
-            |percent| LoadPattern { bias: Bias { read_percent: Some(percent), ..usual.bias }, ..usual };
+        let (usual, elapsed) = (self.usual, now - self.during.start);
+        let phase = self.phase_length.and_then(|length| elapsed.as_nanos().checked_div(length.as_nanos()));
         // Every third phase has the usual load, so that a seed always has reads and writes.
-        match phase.filter(|phase| phase % 3 != 0).map(|phase| SmallRng(self.salt ^ phase as u64).below(6)) {
-            Some(0) => LoadPattern { is_burst: true, ..usual },
-            Some(1) => LoadPattern { is_silent: true, ..usual },
-            Some(2) => reading(0),
-            Some(3) => reading(100),
+        let Some(phase) = phase.filter(|phase| phase % 3 != 0) else { return usual };
+        let with_reads =
+            |percent| LoadPattern { bias: Bias { read_percent: Some(percent), ..usual.bias }, ..usual };
+        match SmallRng(self.salt ^ phase as u64).below(6) {
+            0 => LoadPattern { is_burst: true, ..usual },
+            1 => LoadPattern { is_silent: true, ..usual },
+            2 => with_reads(0),
+            3 => with_reads(100),
             _ => usual,
         }
     }

@@ -1,5 +1,4 @@
-//! Counts the outcome of each client operation by client and server, for the check of the recovery and for the run's
-//! result.
+//! Counts the outcomes of operations by client and server, for the check of the recovery and for the run's result.
 //!
 //! An *operation* counts for its client. It consists of one or more *requests*, each of which counts for one server. If
 //! a client chooses its servers itself, the network's message counters show which ones it has contacted.
@@ -22,8 +21,8 @@ pub struct OpMeter {
     pub(super) awaits_first_fault: Cell<bool>,
     /// The servers of the cluster. The list is empty during the setup.
     pub(super) servers: RefCell<Vec<NodeId>>,
-    /// For each `[sender, receiver]`, the number of messages with data at the latest call of `has_sent`.
-    counted: RefCell<BTreeMap<[NodeId; 2], u64>>,
+    /// For each `[sender, receiver]`, the number of messages with data that `take_new_messages` has seen.
+    seen_messages: RefCell<BTreeMap<[NodeId; 2], u64>>,
     /// For the node of each client, the server that it has asked last.
     latest_servers: RefCell<BTreeMap<NodeId, NodeId>>,
 }
@@ -36,7 +35,7 @@ impl OpMeter {
             availability: Availability::new(policy).into(),
             awaits_first_fault: Cell::default(),
             servers: RefCell::default(),
-            counted: RefCell::default(),
+            seen_messages: RefCell::default(),
             latest_servers: RefCell::default(),
         }
     }
@@ -90,9 +89,10 @@ impl OpMeter {
     /// only its error message is kept. The check of the recovery prefers generated operations, since it can retry them.
     pub fn add_own_operation(&self, client: &str, operation: &Attempt) {
         let has_begun = !self.servers.borrow().is_empty();
-        match has_begun && !self.stage.context().faults.has_workload() {
-            true => self.add_operation(client, operation),
-            false => self.quote_error(client, operation),
+        if has_begun && !self.stage.context().faults.has_workload() {
+            self.add_operation(client, operation);
+        } else {
+            self.quote_error(client, operation);
         }
     }
 
@@ -101,24 +101,23 @@ impl OpMeter {
     /// The check of the recovery learns only of successes, since the client's choice of servers may explain a failure.
     pub fn add_contacts(&self, host: NodeId, operation: &Attempt) {
         let mut asked = self.servers.borrow().clone();
-        asked.retain(|server| self.has_sent(host, *server));
+        asked.retain(|server| self.take_new_messages(host, *server));
         for &server in &asked {
-            let has_replied = self.has_sent(server, host);
+            let has_replied = self.take_new_messages(server, host);
             if has_replied {
-                self.with(|availability| {
-                    availability.note_answer(&self.stage.world().name(server), operation)
-                });
+                let name = self.stage.world().name(server);
+                self.with(|availability| availability.note_answer(&name, operation));
             }
             // If several servers were contacted, the network does not show which of them has performed the operation.
             let has_served = has_replied && asked.len() == 1;
-            match operation.ending.is_answer() {
+            if operation.ending.is_answer() && !has_served {
+                self.count(server, OpEnding::Unknown);
+            } else if operation.ending.is_answer() && !self.stage.context().is_rehearsal() {
+                self.add_request(host, server, operation);
+            } else {
                 // In a rehearsal, a server that the client happened to choose must not enter the baseline, because a
                 // run with faults could not repeat that request on purpose.
-                true if has_served && !self.stage.context().is_rehearsal() => {
-                    self.add_request(host, server, operation)
-                }
-                true if !has_served => self.count(server, OpEnding::Unknown),
-                _ => self.count(server, operation.ending),
+                self.count(server, operation.ending);
             }
         }
     }
@@ -126,17 +125,18 @@ impl OpMeter {
     /// Adds a request that the client on `host` was told to send to this server.
     pub fn add_request(&self, host: NodeId, server: NodeId, request: &Attempt) {
         self.latest_servers.borrow_mut().insert(host, server);
-        // This updates `counted`, so that the next operation is not credited with these messages.
-        self.has_sent(host, server);
-        let has_replied = self.has_sent(server, host);
-        self.with(|it| it.add_request(&self.stage.world().name(server), request, has_replied));
+        // The next operation must not be credited with these messages.
+        self.take_new_messages(host, server);
+        let has_replied = self.take_new_messages(server, host);
+        let name = self.stage.world().name(server);
+self.with(|availability| availability.add_request(&name, request, has_replied));
         self.count(server, request.ending);
     }
 
     /// Adds a request like `add_request`, and marks the server as ready if it has answered over the network. This is
     /// for servers that have no other readiness test.
     pub(crate) fn add_request_and_readiness(&self, host: NodeId, server: NodeId, request: &Attempt) {
-        let replies = self.counted.borrow().get(&[server, host]).copied().unwrap_or(0);
+        let replies = self.seen_messages.borrow().get(&[server, host]).copied().unwrap_or(0);
         self.add_request(host, server, request);
         if request.ending.is_answer() && self.stage.world().data_messages(server, host) > replies {
             self.stage.context().faults.note_ready(server, request.during.start);
@@ -147,10 +147,10 @@ impl OpMeter {
         self.latest_servers.borrow().get(&host).copied()
     }
 
-    /// Returns whether `from` has sent data to `to` since the previous call with these arguments.
-    fn has_sent(&self, from: NodeId, to: NodeId) -> bool {
+    /// Marks the messages with data from `from` to `to` as seen, and returns whether any of them was new.
+    fn take_new_messages(&self, from: NodeId, to: NodeId) -> bool {
         let messages = self.stage.world().data_messages(from, to);
-        self.counted.borrow_mut().insert([from, to], messages).unwrap_or(0) < messages
+        self.seen_messages.borrow_mut().insert([from, to], messages).unwrap_or(0) < messages
     }
 
     fn count(&self, server: NodeId, ending: OpEnding) {
@@ -159,7 +159,7 @@ impl OpMeter {
     }
 
     /// Adds the outcomes of the actions, such as compactions, to the run's evidence.
-    pub(super) fn record_outcomes(&self) {
+    pub(super) fn record_action_outcomes(&self) {
         let actions = self.stage.context().faults.actions();
         self.stage.context().evidence.set_actions(&actions.counts, &actions.errors);
     }

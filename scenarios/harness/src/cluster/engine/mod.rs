@@ -4,7 +4,8 @@
 //! servers are ready ► clients and storm ► recovery ► final reads ► probes ► final checks ► actions again
 //! ```
 //!
-//! A front end starts the servers and clients, and hands them to [`Phases::run`].
+//! A front end starts the servers and clients, and hands them to [`Phases::run`]. Most files of this folder add one
+//! step to `Phases`. The storm of a *rehearsal* is replaced by a trial of each part of the test without faults.
 
 mod administration;
 mod answers;
@@ -37,7 +38,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::{Either, join_all, select};
+use futures::future::{Either, join, join_all, select};
 use stormglass_sim::time::timeout;
 use stormglass_sim::{World, activity, task};
 
@@ -79,8 +80,7 @@ pub struct PhasePlan {
     pub progress: Option<Duration>,
     /// The mix of generated operations.
     pub weights: OpWeights,
-    /// The limits of spikes, in which clients do not pause. `None` also turns off the periods in which they race on one
-    /// key.
+    /// The limits of spikes, in which clients do not pause. `None` also keeps them from racing on one key.
     pub spikes: Option<SpikeLimits>,
     /// Whether one client's final reads are enough for each server, because clients have no state of their own.
     pub reads_once_per_server: bool,
@@ -98,6 +98,7 @@ pub struct Phases {
     world: World,
     faults: Rc<FaultControl>,
     evidence: Rc<RunEvidence>,
+    /// Whether this run is a rehearsal, or which execution of its seed it is.
     pass: RunPass,
     plan: PhasePlan,
     /// The summary of the history, or `None` if the test records none.
@@ -113,25 +114,23 @@ impl Phases {
     /// Creates the state of a run. The front end records each operation in `answers` and `meter`.
     pub fn new(
         stage: &Stage,
-        plan: PhasePlan,
+        mut plan: PhasePlan,
         answers: Option<Rc<RefCell<ReplyTally>>>,
         meter: Rc<OpMeter>,
         last_lines: LastLines,
     ) -> Rc<Phases> {
         stage.context().begin_rehearsal(plan.strictness.is_strict);
-        let plan = match stage.context().is_rehearsal() {
-            true => PhasePlan {
-                expects_faults: false,
-                progress: None,
-                weights: OpWeights { is_steady: true, ..plan.weights },
-                ..plan
-            },
-            false => plan,
-        };
-        answers.clone().into_iter().for_each(|answers| ReplyTally::record_kinds_at_end(answers, stage));
-        let of_any_end = meter.clone();
+        if stage.context().is_rehearsal() {
+            plan.expects_faults = false;
+            plan.progress = None;
+            plan.weights.is_steady = true;
+        }
+        if let Some(answers) = &answers {
+            ReplyTally::record_kinds_at_end(answers.clone(), stage);
+        }
+        let meter_at_end = meter.clone();
         stage.context().evidence.add_final_check(move || {
-            of_any_end.record_outcomes();
+            meter_at_end.record_action_outcomes();
             Vec::new()
         });
         Rc::new(Phases {
@@ -150,7 +149,49 @@ impl Phases {
     }
 
     /// Runs all phases from the storm on. The servers are ready, and the clients have started.
+    ///
+    /// A test ends in one of three ways: with final reads or checks, with its storm if it has no clients, or with its
+    /// clients. The actions are then tried again.
     pub async fn run(self: &Rc<Self>, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
+        self.describe_cluster_to_injector(participants);
+        self.meter.servers.replace(participants.server_nodes().collect());
+        self.prepare_baseline(participants, front_end);
+        if front_end.has_final_phase() {
+            self.storm(participants, front_end).await;
+            self.end_ordinary_operations(participants, front_end).await;
+            let Some(has_read) = self.read_back(participants, front_end).await else {
+                // A node has failed.
+                return self.record_end(participants, front_end);
+            };
+            self.evidence.note_clients_finished();
+            // The history has its final reads, even if a final check ends the run.
+            self.set_history_complete(has_read && participants.driver.is_some());
+            front_end.final_checks().await;
+            self.set_history_complete(has_read);
+        } else if participants.clients.is_empty() {
+            self.storm(participants, front_end).await;
+            self.finish_actions(participants).await;
+            self.recover_without_clients(participants).await;
+            self.converge(participants).await;
+            self.set_history_complete(true);
+        } else {
+            self.storm_until_clients_finish(participants, front_end).await;
+            self.set_history_complete(true);
+            self.finish_actions(participants).await;
+            self.recover_after_clients(participants).await;
+            self.converge(participants).await;
+        }
+        self.settle(participants).await;
+        let has_action_run = !self.faults.actions().durations.is_empty();
+        if has_action_run {
+            self.repeat_actions(participants, front_end).await;
+            self.settle(participants).await;
+        }
+        self.record_end(participants, front_end);
+    }
+
+    /// Tells the storm the groups of replicas, how to wait for a server, and which clients it may tell to rest.
+    fn describe_cluster_to_injector(&self, participants: &Participants) {
         let nodes = |group: Vec<Rc<dyn Server>>| group.iter().map(|server| server.id()).collect();
         let groups = Participants::groups(&participants.servers).map(nodes).collect();
         self.faults.set_cluster(groups, participants.driver.is_some(), self.plan.progress.is_some());
@@ -159,56 +200,25 @@ impl Phases {
             let server = servers.iter().find(|server| server.id() == node).cloned();
             Box::pin(async move { _ = join_all(server.iter().map(|server| server.ready())).await })
         }));
-        if !self.plan.weights.is_steady
-            && participants.clients.iter().all(|it| it.work == OpSource::Generated)
-        {
+        if !self.plan.weights.is_steady && participants.are_all_generated() {
             self.faults.add_paced_clients(participants.clients.iter().map(|client| client.host));
         }
-        self.meter.servers.replace(participants.server_nodes().collect());
-        self.prepare_baseline(participants, front_end);
-        if front_end.has_final_phase() {
-            self.storm(participants, front_end).await;
-            self.outlast_actions(participants).await;
-            front_end.end_storm().await;
-            let end_operations = async {
-                if let Some(driver) = &participants.driver {
-                    self.wait_for_write(participants).await;
-                    driver.pause();
-                }
-            };
-            // Writes may fail until an action that was cancelled has been repeated.
-            futures::future::join(end_operations, self.finish_actions(participants)).await;
-            let others =
-                Vec::from_iter(participants.clients.iter().filter(|it| it.work == OpSource::Own).cloned());
-            self.clients_finish(&others).await;
-            let Some(has_read) = self.read_back(participants, front_end).await else {
-                return self.record_end(participants, front_end);
-            };
-            self.evidence.note_clients_finished();
-            // The history has its final reads, even if a final check ends the run.
-            self.set_complete(has_read && participants.driver.is_some());
-            front_end.final_checks().await;
-            self.set_complete(has_read);
-        } else if participants.clients.is_empty() {
-            self.storm(participants, front_end).await;
-            self.finish_actions(participants).await;
-            self.recover_without_clients(participants).await;
-            self.converge(participants).await;
-            self.set_complete(true);
-        } else {
-            self.storm_until_clients_finish(participants, front_end).await;
-            self.set_complete(true);
-            self.finish_actions(participants).await;
-            self.recover_after_clients(participants).await;
-            self.converge(participants).await;
-        }
-        self.settle(participants).await;
-        // An action has a duration only if it has run.
-        if !self.faults.actions().durations.is_empty() {
-            self.repeat_actions(participants, front_end).await;
-            self.settle(participants).await;
-        }
-        self.record_end(participants, front_end);
+    }
+
+    /// Ends the actions and the work of all clients after the storm, so that the final reads can begin.
+    async fn end_ordinary_operations(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
+        self.outlast_actions(participants).await;
+        front_end.end_storm().await;
+        let end_generated = async {
+            if let Some(driver) = &participants.driver {
+                self.wait_for_write(participants).await;
+                driver.pause();
+            }
+        };
+        // Writes may fail until an action that was cancelled has been repeated.
+        join(end_generated, self.finish_actions(participants)).await;
+        let own = participants.clients.iter().filter(|client| client.work == OpSource::Own);
+        self.clients_finish(&own.cloned().collect::<Vec<_>>()).await;
     }
 
     /// Returns whether the storm is over.
@@ -217,7 +227,7 @@ impl Phases {
     }
 
     /// Sets whether the history has all its final reads, which some checks require.
-    fn set_complete(&self, is_complete: bool) {
+    fn set_history_complete(&self, is_complete: bool) {
         self.answers.iter().for_each(|answers| answers.borrow_mut().is_complete = is_complete);
     }
 
@@ -231,7 +241,7 @@ impl Phases {
         let finished = async move { participants::all_end(&awaited).await }.boxed_local().shared();
         self.faults.end_storm_at(finished.clone().boxed_local());
         let storm = pin!(self.storm(participants, front_end));
-        let Either::Left((_, rest)) = select(finished, storm).await else {
+        let Either::Left((_, rest_of_storm)) = select(finished, storm).await else {
             self.clients_finish(&participants.clients).await;
             return self.record_end_of_clients();
         };
@@ -243,10 +253,11 @@ impl Phases {
             for server in participants.servers.iter().filter(|server| server.has_finished()) {
                 self.world.retire(server.id());
             }
-            rest.await;
+            rest_of_storm.await;
         }
     }
 
+    /// Injects the faults, or rehearses instead, and notes from when on everything must work again.
     async fn storm(self: &Rc<Self>, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         if let Some(limit) = self.plan.progress {
             // Other schedules may delay any message for longer than the limit.

@@ -1,6 +1,7 @@
 //! Decides when each client performs its next operation, and how that operation is drawn.
 //!
-//! In a *burst*, clients pause less, and in a *spike* hardly at all. During *contention*, they use one key at once.
+//! In a *burst*, clients pause less; `load.rs` plans these, and silent periods. `peaks.rs` plans the *peaks*: in a
+//! *spike* clients hardly pause at all, and during *contention* they use one key at once.
 
 use std::cell::OnceCell;
 use std::rc::Rc;
@@ -21,8 +22,7 @@ use crate::workloads::generator::{Bias, KeySpread};
 /// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
 pub const RESTART: Duration = Duration::from_millis(300);
 
-/// The factor by which a spike shortens pauses. They stay above zero, so that the order of the clients varies and
-/// virtual time passes.
+/// The factor by which a spike shortens pauses. They stay above zero, so that time passes and the order varies.
 const SPIKE: u32 = 1000;
 
 /// The percentage of reads during contention. A race needs two writes, and a later read that shows their result.
@@ -76,45 +76,54 @@ impl Pacer {
         Pacer { idle: stage.context().faults.idle_periods(), stage, plan, variation: OnceCell::new() }
     }
 
-    /// Waits until a client's next operation is due. Returns how to draw it, or `None` during a period without
-    /// requests.
+    /// Waits until a client's next operation is due: at once in a spike, and otherwise after its pause, which a burst,
+    /// a peak or a fault may shorten. Returns how to draw the operation, or `None` during a period without requests.
     pub(super) async fn wait(&self, waiting: IdleClient) -> Option<Bias> {
         let IdleClient { client, pace, pause, was_answered, needs_restart } = waiting;
         let variation = self.variation.get_or_init(|| self.draw_variation(pace));
         self.idle.await_end().await;
         let (load, now) = (self.load(variation), self.now());
-        let is_over = self.stage.world().activity(|activity| activity.phase) == Phase::Calm;
-        let peaks = variation.peaks.as_ref().filter(|_| !is_over && !load.is_silent && !needs_restart);
+        let is_storm_over = self.stage.world().activity(|activity| activity.phase) == Phase::Calm;
+        let peaks =
+            if is_storm_over || load.is_silent || needs_restart { None } else { variation.peaks.as_ref() };
         // A spike must not flood a server that refuses, nor leave a backlog that `progress` would take for an outage.
-        let spikes = peaks.filter(|_| was_answered && !pace.is_binding && self.plan.progress.is_none());
-        if spikes.is_some_and(|it| it.take_spike(client, now, self.stage.context().faults.wants_writes())) {
+        let may_spike = was_answered && !pace.is_binding && self.plan.progress.is_none();
+        let spikes = if may_spike { peaks } else { None };
+        let faults = &self.stage.context().faults;
+        if spikes.is_some_and(|spikes| spikes.take_spike(client, now, faults.wants_writes())) {
             sleep(pause / SPIKE).await;
             return Some(Bias { keeps_server: true, ..load.bias });
         }
+
         // While the system recovers, a burst would only add operations that fail.
         let speed = if load.is_burst && (was_answered || peaks.is_none()) { BURST } else { 1 };
-        let contention = peaks.and_then(|it| it.until_contention(client, now, pace.pause / speed));
-        let pause = contention.unwrap_or(pause / speed);
-        let pause = spikes.and_then(|it| it.until_spike(client, now)).map_or(pause, |until| until.min(pause));
-        // Whether the beginning or end of a fault has cut the pause short.
-        let mut is_prompted = false;
-        if needs_restart || !load.follows_faults {
-            sleep(if needs_restart { pause.max(RESTART) } else { pause }).await;
-        } else {
-            is_prompted = timeout(pause, self.stage.context().faults.next_fault_change()).await.is_ok();
+        let until_contention =
+            peaks.and_then(|peaks| peaks.until_contention(client, now, pace.pause / speed));
+        let mut pause = until_contention.unwrap_or(pause / speed);
+        if let Some(until_spike) = spikes.and_then(|spikes| spikes.until_spike(client, now)) {
+            pause = pause.min(until_spike);
         }
+        let mut is_woken_by_fault = false;
+        if needs_restart {
+            sleep(pause.max(RESTART)).await;
+        } else if load.follows_faults {
+            is_woken_by_fault = timeout(pause, faults.next_fault_change()).await.is_ok();
+        } else {
+            sleep(pause).await;
+        }
+
+        // The load may have changed during the pause.
         self.idle.await_end().await;
         let LoadPattern { is_silent, bias, .. } = self.load(variation);
-        match contention {
-            _ if is_prompted => Some(bias),
-            _ if is_silent => None,
-            Some(_) if peaks.is_some_and(|peaks| !peaks.shares_key(now)) => Some(bias),
-            Some(_) => Some(Bias {
-                keys: KeySpread::One,
-                read_percent: bias.read_percent.or(Some(CONTENTION_READS)),
-                ..bias
-            }),
-            None => Some(bias),
+        if is_woken_by_fault {
+            Some(bias)
+        } else if is_silent {
+            None
+        } else if until_contention.is_some() && peaks.is_some_and(|peaks| peaks.shares_key(now)) {
+            let read_percent = bias.read_percent.or(Some(CONTENTION_READS));
+            Some(Bias { keys: KeySpread::One, read_percent, ..bias })
+        } else {
+            Some(bias)
         }
     }
 
@@ -124,26 +133,26 @@ impl Pacer {
     }
 
     fn draw_variation(&self, pace: Pace) -> LoadVariation {
-        let (world, context) = (self.stage.world(), self.stage.context());
-        let PhasePlan { storm, weights, spikes, progress, .. } = self.plan;
-        let schedule = LoadSchedule::draw(world, self.now()..self.now() + storm, weights);
-        let limits = spikes.filter(|_| !weights.is_steady && context.switches().has_load_peaks);
-        let peaks = limits.and_then(|limits| {
-            if !context.conditions.are_drawn() {
-                return LoadPeaks::draw(world, storm, limits);
-            }
-            let excluded = (pace.is_binding || progress.is_some()).then_some(Condition::DenseLoad);
-            let inputs = ConditionInputs { has_single_server: limits.has_single_server, excluded };
-            LoadPeaks::of_condition(
-                context.conditions.draw(Dimension::Load, inputs),
-                self.now(),
-                storm,
-                limits,
-            )
-        });
-        LoadVariation { schedule, peaks }
+        let during = self.now()..self.now() + self.plan.storm;
+        let schedule = LoadSchedule::draw(self.stage.world(), during, self.plan.weights);
+        LoadVariation { schedule, peaks: self.draw_peaks(pace) }
     }
 
+    /// Draws the peaks. From edition 3 on, they follow from the load that the seed draws among its conditions.
+    fn draw_peaks(&self, pace: Pace) -> Option<LoadPeaks> {
+        let (context, limits) = (self.stage.context(), self.plan.spikes?);
+        if self.plan.weights.is_steady || !context.switches().has_load_peaks {
+            return None;
+        } else if !context.conditions.are_drawn() {
+            return LoadPeaks::draw(self.stage.world(), self.plan.storm, limits);
+        }
+        let excluded = (pace.is_binding || self.plan.progress.is_some()).then_some(Condition::DenseLoad);
+        let inputs = ConditionInputs { has_single_server: limits.has_single_server, excluded };
+        let load = context.conditions.draw(Dimension::Load, inputs);
+        LoadPeaks::of_condition(load, self.now(), self.plan.storm, limits)
+    }
+
+    /// Returns the load that is scheduled for now, unless a fault strategy or the check `progress` needs another.
     fn load(&self, LoadVariation { schedule, .. }: &LoadVariation) -> LoadPattern {
         let PhasePlan { weights, progress, .. } = self.plan;
         let load = if self.stage.context().faults.wants_reads() && !weights.is_steady {
@@ -151,8 +160,7 @@ impl Pacer {
         } else {
             schedule.as_ref().map(|schedule| schedule.at(self.now())).unwrap_or_default()
         };
-        // The `progress` check needs clients that keep writing, so if it is enabled, replace a load
-        // that has few writes with the default load.
+        // The check `progress` needs clients that keep writing.
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
         let mut load = if lacks_writes && progress.is_some() { LoadPattern::default() } else { load };
         load.bias.read_percent = load.bias.read_percent.or(weights.read_percent);

@@ -28,6 +28,11 @@ impl Participants {
         self.servers.iter().map(|server| server.id())
     }
 
+    /// Returns whether no client chooses its own operations.
+    pub(super) fn are_all_generated(&self) -> bool {
+        self.clients.iter().all(|client| client.work == OpSource::Generated)
+    }
+
     /// Returns the groups of the servers that can describe their state.
     pub(super) fn groups_with_state(&self) -> Vec<Vec<Rc<dyn Server>>> {
         let mut servers = self.servers.clone();
@@ -35,7 +40,7 @@ impl Participants {
         Self::groups(&servers).collect()
     }
 
-    /// Splits the servers into their groups.
+    /// Splits the servers into their groups, in the order of each group's first server.
     pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = Vec<Rc<dyn Server>>> {
         servers.iter().filter_map(|first| {
             let group: Vec<_> =
@@ -87,8 +92,7 @@ pub trait Server {
     /// Returns whether the test says that writes need not change that state.
     fn has_static_state(&self) -> bool;
 
-    /// Returns a text that is equal on replicas with the same data. An error is worded to follow the server's name, as
-    /// in "refused the operation".
+    /// Returns a text that is equal on replicas with the same data, or an error such as "refused the operation".
     fn state(&self) -> LocalBoxFuture<'_, Result<String, String>>;
 
     /// Brings the evidence about its processes up to date.
@@ -106,7 +110,7 @@ pub trait ClusterFrontEnd {
     /// Returns the servers that the storm may strike with this kind of fault.
     fn targets_of(&self, kind: Kind) -> Vec<NodeId>;
 
-    /// Returns the adapters, the servers to which they can be directed, and their kinds of operations.
+    /// Returns what can be probed: the clients, the servers to which they can be directed, and the kinds of operations.
     fn scope(&self, keep: ProbeLog) -> ProbeScope;
 
     /// Returns whether each server was asked for a read and a write just before the storm.
@@ -119,8 +123,7 @@ pub trait ClusterFrontEnd {
         None
     }
 
-    /// Returns whether the clients are stopped after the storm, and final reads or checks follow.
-    /// Otherwise the test ends with its clients.
+    /// Returns whether final reads or checks follow the storm. Otherwise the test ends with its clients.
     fn has_final_phase(&self) -> bool {
         true
     }
@@ -181,7 +184,7 @@ pub struct StartedClient {
     pub name: String,
     /// The node on which it runs.
     pub host: NodeId,
-    /// Whether that node is a server.
+    /// Whether that node is a server, so that the client goes down with it.
     pub is_guest: bool,
     /// Who chooses its operations.
     pub work: OpSource,

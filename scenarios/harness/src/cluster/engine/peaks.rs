@@ -18,8 +18,7 @@ use crate::weather::conditions::Condition;
 const PERIODS: u32 = 16;
 const MIN_PERIOD: Duration = Duration::from_millis(400);
 
-/// The most clients that take part in a round of contention. The checker may have to try each order of their
-/// operations.
+/// The most clients in a round of contention. The checker may have to try each order of their operations.
 const CONTENTION_CLIENTS: usize = 6;
 
 /// The operations of a dense load on a single server, which needs many to rotate its log and compact.
@@ -45,9 +44,11 @@ impl SpikeLimits {
     #[must_use]
     pub fn for_servers(self, servers: usize, stage: &Stage) -> SpikeLimits {
         let has_single_server = servers <= 1;
-        let operations = match stage.context().edition().draws_conditions {
-            true if has_single_server => SINGLE_SERVER_OPERATIONS,
-            false if !has_single_server && stage.context().switches().spikes_need_single_server => 0,
+        let is_before_edition_3 = !stage.context().edition().draws_conditions;
+        let operations = match (has_single_server, is_before_edition_3) {
+            (true, false) => SINGLE_SERVER_OPERATIONS,
+            // Findings from before this switch had spikes with several servers too.
+            (false, true) if stage.context().switches().spikes_need_single_server => 0,
             _ => self.operations,
         };
         SpikeLimits { operations, has_single_server, ..self }
@@ -85,7 +86,7 @@ struct Spike {
 /// The spikes and rounds of contention of one run.
 pub(super) struct LoadPeaks {
     start: Duration,
-    period: Duration,
+    period_length: Duration,
     pattern: PeakPattern,
     limits: SpikeLimits,
     operations_left: Cell<u64>,
@@ -123,21 +124,22 @@ impl LoadPeaks {
     }
 
     fn new(start: Duration, storm: Duration, pattern: PeakPattern, limits: SpikeLimits) -> Self {
-        let (period, operations_left) = ((storm / PERIODS).max(MIN_PERIOD), Cell::new(limits.operations));
-        Self { start, period, pattern, limits, operations_left, spike: RefCell::default() }
+        let (period_length, operations_left) =
+            ((storm / PERIODS).max(MIN_PERIOD), Cell::new(limits.operations));
+        Self { start, period_length, pattern, limits, operations_left, spike: RefCell::default() }
     }
 
     /// Returns whether the clients of a round of contention use one key. If all periods have such rounds, only every
     /// other does, so that the other keys are written too.
     pub(super) fn shares_key(&self, now: Duration) -> bool {
-        matches!(self.pattern, PeakPattern::Mixed { .. }) || self.number_at(now).is_multiple_of(2)
+        matches!(self.pattern, PeakPattern::Mixed { .. }) || self.period_at(now).is_multiple_of(2)
     }
 
-    fn number_at(&self, now: Duration) -> u32 {
-        ((now - self.start).as_nanos() / self.period.as_nanos()) as u32
+    fn period_at(&self, now: Duration) -> u32 {
+        ((now - self.start).as_nanos() / self.period_length.as_nanos()) as u32
     }
 
-    fn period(&self, number: u32) -> LoadPeriod {
+    fn load_of(&self, number: u32) -> LoadPeriod {
         let (salt, spike_percent, contention_percent) = match self.pattern {
             PeakPattern::All(period) => return period,
             PeakPattern::Mixed { salt, spike_percent, contention_percent } => {
@@ -158,18 +160,20 @@ impl LoadPeaks {
     /// Returns whether a client skips its next pause, and counts that. `is_wanted` says that the next fault waits for
     /// many writes, which allows a spike in any period.
     pub(super) fn take_spike(&self, client: usize, now: Duration, is_wanted: bool) -> bool {
-        let (period, mut spike) = (self.number_at(now), self.spike.borrow_mut());
+        let (period, mut spike) = (self.period_at(now), self.spike.borrow_mut());
         if spike.period != period {
             *spike = Spike { period, ..Spike::default() };
         }
         let is_planned =
-            matches!(self.period(period), LoadPeriod::Spike(length) if spike.operations < length);
+            matches!(self.load_of(period), LoadPeriod::Spike(length) if spike.operations < length);
         let is_new = !spike.clients.contains(&client);
         let is_full = is_new && spike.clients.len() == self.limits.clients;
         if !(is_planned || is_wanted) || is_full || self.operations_left.get() == 0 {
             return false;
         }
-        spike.clients.extend(is_new.then_some(client));
+        if is_new {
+            spike.clients.push(client);
+        }
         spike.operations += 1;
         self.operations_left.update(|left| left - 1);
         true
@@ -177,16 +181,16 @@ impl LoadPeaks {
 
     /// Returns the time until the next period, if that begins with a spike which this client should not sleep through.
     pub(super) fn until_spike(&self, client: usize, now: Duration) -> Option<Duration> {
-        let next = self.number_at(now) + 1;
+        let next = self.period_at(now) + 1;
         let joins = client < self.limits.clients && self.operations_left.get() > 0;
-        (joins && matches!(self.period(next), LoadPeriod::Spike(_)))
-            .then(|| self.start + self.period * next - now)
+        (joins && matches!(self.load_of(next), LoadPeriod::Spike(_)))
+            .then(|| self.start + self.period_length * next - now)
     }
 
     /// Returns the time until a client's next round of contention, if this period has any. They are one mean `pause`
     /// apart, so they do not raise the rate of operations.
     pub(super) fn until_contention(&self, client: usize, now: Duration, pause: Duration) -> Option<Duration> {
-        if client >= CONTENTION_CLIENTS || self.period(self.number_at(now)) != LoadPeriod::Contention {
+        if client >= CONTENTION_CLIENTS || self.load_of(self.period_at(now)) != LoadPeriod::Contention {
             return None;
         }
         // Rounds begin at multiples of `pause`, so that the clients meet. One that is too near is skipped.

@@ -1,5 +1,5 @@
-//! The step of a cluster test that probes its clients and servers, and reports what worked without faults but no longer
-//! does. [`recovery`](crate::recovery) has the rule.
+//! The step after the final reads that probes the clients and servers, and reports what worked without faults but no
+//! longer does. [`recovery`](crate::recovery) has the rule.
 //!
 //! What worked before is the *baseline*. Where it comes from depends on the run's pass (see `run/passes.rs`):
 //!
@@ -9,8 +9,7 @@
 //! | `Second` | the rehearsal | the run waits for it, and then reports an outage |
 //! | `Only` | what worked just before the first fault | the same |
 //!
-//! A probe may be *redirected* to another server than its adapter would choose. `ProbeLog` says whether it becomes a part
-//! of the checked history.
+//! A probe may be *redirected* to another server than its client would choose.
 
 use std::time::Duration;
 
@@ -18,7 +17,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::driver::ProbeLog;
-use super::{ClusterFrontEnd, Driver, Examiner, Participants, Phases, Server};
+use super::{ClusterFrontEnd, Driver, Examiner, Participants, Phases, Server, StartedClient};
 use crate::outcome::{Baseline, Capability, MissingEvidence, RequestKind, RunPass, WorkingShare};
 use crate::recovery::{
     OpCategory, Outage, PROBE_TIMEOUT, PartialOutages, Participant, ProbeDepth, ProbeScope,
@@ -45,18 +44,18 @@ impl Phases {
         if self.pass == RunPass::First {
             availability.role_counts = self.stage.context().setup.role_counts.clone();
         }
-        availability.scope = match participants.driver {
-            Some(_) => self.scope(front_end, ProbeLog::InHistory),
-            None => ProbeScope {
-                clients: participants.clients.iter().map(|it| Participant::new(&it.name, &it.name)).collect(),
-                ..ProbeScope::default()
-            },
-        };
+        let own_client = |client: &StartedClient| Participant::new(&client.name, &client.name);
+availability.scope = if participants.driver.is_some() {
+self.scope(front_end, ProbeLog::InHistory)
+} else {
+let clients = participants.clients.iter().map(own_client).collect();
+ProbeScope { clients, ..ProbeScope::default() }
+};
         if front_end.has_surveyed() {
             // The survey has sent each server a read and a write. Trust it only if all participants work, or exactly
             // one. Other counts may stem from a server that was still starting, or from a change of the leader.
             let mut found = availability.measure_survey();
-            found.retain(|it| matches!(it.share, WorkingShare::All | WorkingShare::Only(1)));
+            found.retain(|found| matches!(found.share, WorkingShare::All | WorkingShare::Only(1)));
             availability.baseline.extend(&found);
         } else {
             // Without probes or without a rehearsal, the baseline is what works just before the first fault.
@@ -64,10 +63,11 @@ impl Phases {
         }
     }
 
-    /// Returns the servers, clients and kinds of operations that can be probed now.
-    pub(super) fn scope(&self, front_end: &dyn ClusterFrontEnd, keep: ProbeLog) -> ProbeScope {
-        let (mut scope, member_list) = (front_end.scope(keep), self.faults.member_list());
-        scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| member_list.is_member(node)));
+    /// Returns the servers, clients and kinds of operations that can be probed now, by probes that `log` records.
+    pub(super) fn scope(&self, front_end: &dyn ClusterFrontEnd, log: ProbeLog) -> ProbeScope {
+        let (mut scope, member_list) = (front_end.scope(log), self.faults.member_list());
+        let is_member = |name: &str| self.world.id(name).is_some_and(|node| member_list.is_member(node));
+scope.servers.retain(|server| is_member(&server.name));
         // Without a successful rehearsal, it is unknown whether servers tolerate requests that were meant for others.
         if matches!(&self.pass, RunPass::Only | RunPass::Second(Baseline { has_failed: true, .. })) {
             scope.servers.retain(|server| !server.is_redirected());
@@ -79,20 +79,21 @@ impl Phases {
             participant.is_optional = participant.servers.iter().all(may_fail);
         }
         // Final reads follow these probes, and could not reveal a lost write if a probe had erased all data.
-        if keep == ProbeLog::InHistory && !self.stage.context().is_rehearsal() {
+        if log == ProbeLog::InHistory && !self.stage.context().is_rehearsal() {
             scope.kinds.retain(|kind| kind.category != OpCategory::ErasesAll);
         }
         scope
     }
 
+    /// Returns an examiner whose probes cover `scope`, and are performed by the clients of `driver`.
     pub(super) fn examiner<'a>(
         &'a self,
         driver: &'a Driver,
         scope: ProbeScope,
-        keep: ProbeLog,
+        log: ProbeLog,
     ) -> Examiner<'a> {
         self.meter.with(|availability| availability.scope = scope);
-        let perform = Box::new(move |probe| Box::pin(driver.probe(probe, keep)) as _);
+        let perform = Box::new(move |probe| Box::pin(driver.probe(probe, log)) as _);
         Examiner { stage: &self.stage, availability: &self.meter.availability, perform }
     }
 
@@ -102,7 +103,7 @@ impl Phases {
         participants: &Participants,
         driver: &Driver,
         front_end: &dyn ClusterFrontEnd,
-        keep: ProbeLog,
+        log: ProbeLog,
     ) -> bool {
         // An outage is less certain if members may have left on purpose, or a failed disk explains refused writes.
         let are_actions_harmless = matches!(&self.pass, RunPass::Second(it) if it.survives_actions);
@@ -110,22 +111,20 @@ impl Phases {
             || !are_actions_harmless && self.faults.actions().may_have_removed_member;
         self.meter.with(|availability| {
             availability.may_have_shrunk = may_have_shrunk;
-            availability.may_refuse = self.may_refuse_writes(participants);
+            availability.may_refuse_writes = self.may_refuse_writes(participants);
         });
-        let scope = self.scope(front_end, keep);
+        let scope = self.scope(front_end, log);
         if self.pass == RunPass::First && scope.servers.iter().any(Participant::is_redirected) {
             self.evidence.note_redirection();
         }
-        let examiner = self.examiner(driver, scope, keep);
+        let examiner = self.examiner(driver, scope, log);
         if !examiner.check_recovery(self.plan.strictness, self.recovery_timeout()).await {
             return false;
         }
-        let mut outages =
-            Vec::from_iter(self.pending_call(front_end).await.or_else(|| self.silent_server(participants)));
-        outages.extend(self.compare_load(participants, &examiner).await);
-        let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
-        self.record(outages);
-        may_pass
+        let of_server =
+            self.await_pending_calls(front_end).await.or_else(|| self.silent_server(participants));
+        let of_load = self.compare_load(participants, &examiner).await;
+        self.report_outages(of_server.into_iter().chain(of_load))
     }
 
     /// Waits until as many servers answer as before. This is the readiness test of servers that have no other.
@@ -142,49 +141,56 @@ impl Phases {
     /// Returns whether each client must complete its final reads, because each can read without faults.
     pub(super) fn must_all_read(&self) -> bool {
         let reads = Capability::Clients(RequestKind::Read);
+        let can_all_read = |baseline: &Baseline| baseline.share_of(&reads) == Some(WorkingShare::All);
         match &self.pass {
             _ if self.plan.strictness.policy() == PartialOutages::Warn => false,
             // No rehearsal is available that could show otherwise.
             RunPass::Only => true,
-            RunPass::Second(baseline) => baseline.share_of(&reads) == Some(WorkingShare::All),
-            _ => self.meter.with(|it| it.baseline.share_of(&reads)) == Some(WorkingShare::All),
+            RunPass::Second(baseline) => can_all_read(baseline),
+            _ => self.meter.with(|availability| can_all_read(&availability.baseline)),
         }
     }
 
-    /// Records the partial outages that the test's own clients have met. These may have given up early, so
-    /// none is certain.
+    /// Records the partial outages of the test's own clients. These may have given up early, so none is certain.
     pub(super) fn record_unprobed_outages(&self, participants: &Participants) {
         let mut outages = self.meter.with(|availability| {
-            availability.may_refuse = true;
-            availability
-                .baseline
-                .measurements
-                .retain(|it| it.capability == Capability::Clients(RequestKind::Write));
+            availability.may_refuse_writes = true;
+            let writes = Capability::Clients(RequestKind::Write);
+            availability.baseline.measurements.retain(|found| found.capability == writes);
             availability.outages()
         });
         // `have_last_writes_failed` covers the failure of all writes.
         outages.retain(|outage| outage.gap != MissingEvidence::NoWriteAfterRecovery);
         // A silent server counts only in a test that records a history.
-        outages.extend(self.silent_server(participants).filter(|_| self.answers.is_some()));
-        self.record(outages);
+        if self.answers.is_some() {
+            outages.extend(self.silent_server(participants));
+        }
+        self.report_outages(outages);
     }
 
-    pub(super) fn record(&self, outages: Vec<Outage>) {
-        outages.into_iter().for_each(|outage| self.plan.strictness.report_outage(&self.stage, outage));
+    /// Returns whether the run can still pass.
+    pub(super) fn report_outages(&self, outages: impl IntoIterator<Item = Outage>) -> bool {
+        self.plan.strictness.report_outages(&self.stage, outages)
+    }
+
+    /// Returns an outage. Unless it `is_certain`, a correct system could show it too, and by default it only warns.
+    pub(super) fn outage(&self, missing: MissingEvidence, is_certain: bool, error: Option<String>) -> Outage {
+        self.meter.with(|availability| availability.partial_outage(missing, is_certain, error))
     }
 
     /// Waits for the calls that still run in a living process, although their clients have given up.
-    async fn pending_call(&self, front_end: &dyn ClusterFrontEnd) -> Option<Outage> {
+    async fn await_pending_calls(&self, front_end: &dyn ClusterFrontEnd) -> Option<Outage> {
         let give_up_at = self.world.now() + self.recovery_timeout();
         loop {
             let call = front_end.pending_call()?;
-            let gap = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };
+            let missing = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };
             if call.may_wait {
-                self.evidence.note(gap.warning());
+                self.evidence.note(missing.warning());
                 return None;
             } else if self.world.now() >= give_up_at {
-                // The outage is certain (`true`), since the call has nothing to wait for.
-                return Some(self.meter.with(|availability| availability.partial_outage(gap, true, None)));
+                // The call has nothing to wait for.
+                let is_certain = true;
+                return Some(self.outage(missing, is_certain, None));
             }
             sleep(POLL).await;
         }
@@ -203,17 +209,13 @@ impl Phases {
         };
         let mut servers = participants.servers.iter().zip(self.received_in_storm.borrow().clone());
         let (server, _) = servers.find(|(server, received)| is_silent(server.as_ref(), *received))?;
-        let gap = MissingEvidence::SilentSinceRestart { name: self.world.name(server.id()) };
-        // The outage is not certain (`false`), so by default it is only a warning.
-        Some(self.meter.with(|availability| availability.partial_outage(gap, false, None)))
+        let (name, is_certain) = (self.world.name(server.id()), false);
+Some(self.outage(MissingEvidence::SilentSinceRestart { name }, is_certain, None))
     }
 
     /// Returns the number of messages with data that a node has received from others.
     pub(super) fn received(&self, node: NodeId) -> u64 {
-        self.world
-            .all_nodes()
-            .filter(|it| *it != node)
-            .map(|other| self.world.data_messages(other, node))
-            .sum()
+        let others = self.world.all_nodes().filter(|other| *other != node);
+        others.map(|other| self.world.data_messages(other, node)).sum()
     }
 }

@@ -9,7 +9,6 @@ use std::rc::Rc;
 use stormglass_sim::time::sleep;
 
 use super::driver::{GroupDamage, ProbeLog};
-use super::recovery::READY_AGAIN;
 use super::{ClusterFrontEnd, Driver, Participants, Phases, Server, StartedClient};
 use crate::faults::plan::ending::FinalRestart;
 use crate::faults::topology::is_majority;
@@ -17,8 +16,8 @@ use crate::outcome::{Capability, Measurement, MissingEvidence, RequestKind, Work
 use crate::recovery::PartialOutages;
 
 impl Phases {
-    /// Lets the servers recover, and makes the final reads. Returns whether everything was read, or `None` if a
-    /// node has failed.
+    /// Runs rounds of recovery, final reads, convergence and probes: one round, and another after a final restart.
+    /// Returns whether everything was read, or `None` if a node has failed.
     pub(super) async fn read_back(
         &self,
         participants: &Participants,
@@ -43,32 +42,32 @@ impl Phases {
             self.recover(participants).await?;
             self.expect_recovery();
             // Some systems repair a replica only when it is read, so the comparison follows the reads.
-            if !self.read(participants, driver).await || !self.converge(participants).await || !has_recovered
-            {
+            let has_converged =
+                self.read_round(participants, driver).await && self.converge(participants).await;
+            if !has_converged || !has_recovered {
                 break;
             }
             // Skip the restart if the history is already invalid. The restart could repair the damage, and the check
             // looks only at each client's last reads.
-            let restart = self.faults.take_final_restart();
-            let restart = restart.filter(|_| !front_end.is_quiet() && front_end.is_history_valid());
+            let mut restart = self.faults.take_final_restart();
+            if restart.is_some() && (front_end.is_quiet() || !front_end.is_history_valid()) {
+                restart = None;
+            }
             // Unless a restart follows, mark the history as complete now, because a probe may end the run.
-            self.set_complete(restart.is_none());
+            self.set_history_complete(restart.is_none());
             if restart.is_some() {
                 // The reads so far become ordinary ones, since another round follows the restart.
                 self.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
                 front_end.reopen_history();
             }
             if !probes_first {
-                let keep = if restart.is_some() { ProbeLog::InHistory } else { ProbeLog::InTrace };
-                has_recovered = self.probe(participants, driver, front_end, keep).await;
+                let log = if restart.is_some() { ProbeLog::InHistory } else { ProbeLog::InTrace };
+                has_recovered = self.probe(participants, driver, front_end, log).await;
             }
-            match restart {
-                Some(restart) if has_recovered => {
-                    self.restart(participants, driver, front_end, &restart).await?
-                }
-                // The probes have failed, so skip the restart. The reopened history still needs its final reads.
-                Some(_) => {}
-                None => break,
+            let Some(restart) = restart else { break };
+            // If the probes have failed, the restart is skipped. The reopened history still needs its final reads.
+            if has_recovered {
+                self.restart(participants, driver, front_end, &restart).await?;
             }
         }
         driver.dismiss();
@@ -80,7 +79,7 @@ impl Phases {
 
     /// Waits until the servers are ready, and then for the recovery time. Returns `None` if a node has failed.
     async fn recover(&self, participants: &Participants) -> Option<()> {
-        self.wait_until_ready(&participants.servers, READY_AGAIN).await;
+        self.wait_until_ready_again(participants).await;
         sleep(self.plan.recovery).await;
         self.settle(participants).await;
         (!self.evidence.has_failed_node()).then_some(())
@@ -110,14 +109,17 @@ impl Phases {
     }
 
     /// Has the adapters perform one round of final reads. Returns whether any has read everything.
-    async fn read(&self, participants: &Participants, driver: &Driver) -> bool {
-        let damaged =
-            |servers: &[Rc<dyn Server>]| servers.iter().filter(|it| self.stage.is_damaged(it.id())).count();
+    async fn read_round(&self, participants: &Participants, driver: &Driver) -> bool {
+        let damaged = |servers: &[Rc<dyn Server>]| {
+            servers.iter().filter(|server| self.stage.is_damaged(server.id())).count()
+        };
         let mut members = participants.servers.clone();
         members.retain(|server| !self.faults.is_kept_down(server.id()));
-        let lost = Participants::groups(&members).find(|it| !is_majority(it.len() - damaged(it), it.len()));
+        let lacks_quorum =
+            |group: &Vec<Rc<dyn Server>>| !is_majority(group.len() - damaged(group), group.len());
+        let lost_group = Participants::groups(&members).find(lacks_quorum);
         driver.must_all_read.set(self.must_all_read());
-        driver.begin_reads(match lost {
+        driver.begin_reads(match lost_group {
             Some(_) => GroupDamage::HalfOrMore,
             None if damaged(&participants.servers) > 0 => GroupDamage::Minority,
             None => GroupDamage::None,
@@ -127,7 +129,7 @@ impl Phases {
         // The deadline applies to each read separately, because there may be many keys.
         while !is_over() {
             let before = driver.final_reads.get();
-            let busy = || Vec::from_iter(participants.clients.iter().filter(|it| !is_done(it)).cloned());
+            let busy = || participants.clients.iter().filter(|client| !is_done(client)).cloned().collect();
             self.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
         }
         // Record that not all clients could read, so that the run is compared with the rehearsal.
@@ -136,9 +138,10 @@ impl Phases {
             let found = Measurement { capability: Capability::Clients(RequestKind::Read), share };
             self.evidence.add_shortfalls([found]);
         }
-        if let Some(group) = lost.filter(|_| !driver.has_any_read()) {
-            let role = group[0].group().to_owned();
-            self.evidence.add_gap(MissingEvidence::LostToDamage { role });
+        if let Some(group) = lost_group
+            && !driver.has_any_read()
+        {
+            self.evidence.add_gap(MissingEvidence::LostToDamage { role: group[0].group().to_owned() });
         }
         driver.has_any_read()
     }

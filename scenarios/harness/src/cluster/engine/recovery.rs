@@ -1,7 +1,8 @@
-//! The phase after the storm, which gives the nodes time to show that they have recovered.
+//! The waits between the storm and the final reads or the end of the run, which give the nodes time to recover.
 
 use std::time::Duration;
 
+use stormglass_sim::activity::Activity;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::{Participants, Phases};
@@ -20,13 +21,20 @@ const MIN_SETTLE_TIMEOUT: Duration = Duration::from_secs(40);
 const MIN_LATE_WRITES: usize = 3;
 
 const POLL: Duration = Duration::from_millis(100);
-pub(super) const READY_AGAIN: &str = "the nodes are ready again after the storm";
+
+/// Returns whether any fault was injected, even a partition that has blocked no message, which `faults` omits.
+pub(super) fn has_struck(activity: &Activity) -> bool {
+    !activity.faults.is_empty() || activity.has_unnoticed_partition()
+}
 
 impl Phases {
-    /// Ends a test without clients: waits until the nodes are ready, lets them run for a while,
-    /// and checks that they are still ready.
+    pub(super) async fn wait_until_ready_again(&self, participants: &Participants) {
+        self.wait_until_ready(&participants.servers, "the nodes are ready again after the storm").await;
+    }
+
+    /// Ends a test without clients: the nodes must become ready, and still be so after a while.
     pub(super) async fn recover_without_clients(&self, participants: &Participants) {
-        self.wait_until_ready(&participants.servers, READY_AGAIN).await;
+        self.wait_until_ready_again(participants).await;
         sleep(CALM_WITHOUT_CLIENTS).await;
         self.wait_until_ready(&participants.servers, "the nodes are still ready at the end").await;
     }
@@ -36,10 +44,8 @@ impl Phases {
         if self.world.activity(|activity| activity.restarts > 0) {
             sleep(CALM_AFTER_CLIENTS).await;
         }
-        // `faults` omits the partitions that have blocked no message, which are the unnoticed ones.
-        if self.world.activity(|it| !it.faults.is_empty() || it.has_unnoticed_partition() || it.restarts > 0)
-        {
-            self.wait_until_ready(&participants.servers, READY_AGAIN).await;
+        if self.world.activity(|activity| has_struck(activity) || activity.restarts > 0) {
+            self.wait_until_ready_again(participants).await;
         }
     }
 
@@ -65,7 +71,7 @@ impl Phases {
 
     /// Returns whether the clients' last writes have all failed, although they came after the recovery.
     pub(super) fn have_last_writes_failed(&self, participants: &Participants) -> bool {
-        let Some((answers, storm_end)) = self.answers.as_ref().zip(self.storm_ended_at.get()) else {
+        let (Some(answers), Some(storm_end)) = (&self.answers, self.storm_ended_at.get()) else {
             return false;
         };
         let is_late = |called: &&Duration| **called > storm_end + self.plan.recovery;
@@ -82,7 +88,7 @@ impl Phases {
         {
             return;
         }
-        self.wait_until_ready(&participants.servers, READY_AGAIN).await;
+        self.wait_until_ready_again(participants).await;
         let began = self.world.now();
         let acknowledged = async {
             let mut before = failed_writes();

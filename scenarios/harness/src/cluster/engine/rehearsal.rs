@@ -1,10 +1,11 @@
-//! Runs the rehearsal of a cluster test: instead of a storm, it tries each part of the test once without faults.
-//! `Phases::run` calls it.
+//! Runs the rehearsal of a cluster test, which replaces the storm by a trial of each part of the test without faults.
 //!
 //! ```text
 //! workload ► examination ► state, writes, state ► actions ► examination ► leave, join ► restart
 //! ```
-//! The usual ending follows, so the history of all this is checked too. An [`Experiment`] ends after the examination.
+//! An *examination* tries each kind of operation through each client and server. Each step adds a line to the
+//! *transcript* that `stormglass rehearse` prints. The usual ending follows, so the history of all this is checked too.
+//! An [`Experiment`] ends after the examination.
 
 use std::future::pending;
 use std::time::Duration;
@@ -26,6 +27,7 @@ const WORKLOAD: Duration = Duration::from_secs(2);
 const DOWNTIME: Duration = Duration::from_millis(100);
 
 impl Phases {
+    /// Performs the steps above. An action must succeed `repeats` times to count as repeatable.
     pub(super) async fn rehearse(
         &self,
         participants: &Participants,
@@ -53,32 +55,32 @@ impl Phases {
         }
         let member_list = self.faults.member_list();
         let mut members = front_end.targets_of(Kind::Membership);
-        members.retain(|it| member_list.has(*it) && member_list.is_member(*it));
+        members.retain(|node| member_list.has(*node) && member_list.is_member(*node));
         // A member can leave only if another remains.
         if let [_, .., last] = members[..] {
             self.rehearse_membership(participants, last).await;
         }
         let targets = front_end.targets_of(Kind::Restarts);
         for group in Participants::groups(&participants.servers) {
-            if let Some(server) =
-                group.iter().rfind(|it| targets.contains(&it.id()) && self.world.is_up(it.id()))
-            {
-                self.rehearse_restart(participants, server.id()).await;
+            let mut nodes = group.iter().map(|server| server.id());
+            if let Some(node) = nodes.rfind(|node| targets.contains(node) && self.world.is_up(*node)) {
+                self.rehearse_restart(participants, node).await;
             }
         }
     }
 
     /// Ends the rehearsal early.
-    async fn give_up(&self, gap: MissingEvidence) {
-        let failure = self.evidence.failure_of_gap(&gap);
+    async fn give_up(&self, missing: MissingEvidence) {
+        let failure = self.evidence.failure_of_gap(&missing);
         self.evidence.end(Verdict::Undecided, failure.violation);
         pending().await
     }
 
+    /// Ends the ordinary operations, and records as the baseline what works in an examination.
     async fn rehearse_operations(&self, driver: &Driver, front_end: &dyn ClusterFrontEnd) {
         // Servers that are ready may still have to elect a leader.
         let give_up_at = self.world.now() + self.plan.deadline.min(PROBE_TIMEOUT);
-        while self.answers.as_ref().is_some_and(|it| it.borrow().awaits_first_success())
+        while self.answers.as_ref().is_some_and(|answers| answers.borrow().awaits_first_success())
             && self.world.now() < give_up_at
         {
             sleep(RETRY).await;
@@ -89,28 +91,30 @@ impl Phases {
                 // Repeat the operation to see whether it stops working even without faults. Use twice the successes of
                 // the run with faults, since attempts with unknown outcomes may have taken effect too.
                 for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
-                    driver
-                        .probe(Probe::new(client, ProbeOp::Operation(name.clone())), ProbeLog::InHistory)
-                        .await;
+                    let probe = Probe::new(client, ProbeOp::Operation(name.clone()));
+                    driver.probe(probe, ProbeLog::InHistory).await;
                 }
             }
         }
         let examiner = self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory);
         examiner.rehearse().await;
         // If no client can read, or none can write, the test cannot work. Other operations only cause a warning.
-        for found in self.meter.with(|it| it.baseline.measurements.clone()) {
+        for found in self.meter.with(|availability| availability.baseline.measurements.clone()) {
             match &found.capability {
                 _ if found.share != WorkingShare::Only(0) => {}
                 Capability::Clients(RequestKind::Read) => self.give_up(MissingEvidence::NoRead).await,
                 Capability::Clients(RequestKind::Write) => self.give_up(MissingEvidence::NoWrite).await,
                 Capability::Clients(RequestKind::Operation(name)) => {
-                    let error = self.meter.with(|it| it.last_error_of(&found.capability)).unwrap_or_default();
+                    let error = self
+                        .meter
+                        .with(|availability| availability.last_error_of(&found.capability))
+                        .unwrap_or_default();
                     self.evidence.warn(format!("no `{name}` succeeded without faults: {}", excerpt(&error)));
                 }
                 _ => {}
             }
         }
-        if self.meter.with(|it| it.scope.has_large_values)
+        if self.meter.with(|availability| availability.scope.has_large_values)
             || examiner.observed_errors().iter().any(|sample| !sample.class.is_small())
         {
             self.evidence.request_experiment(Experiment::LargeRequests);
@@ -131,8 +135,8 @@ impl Phases {
             Experiment::CutOff => self.cut_off_replicas(participants, driver).await,
             Experiment::LargeRequests => examiner.rehearse_classes().await,
             Experiment::Load { classes, warm_up } => {
-                self.evidence
-                    .add_load_samples(examiner.samples_without_faults(classes, *warm_up).await, false);
+                let (samples, only_warns) = (examiner.samples_without_faults(classes, *warm_up).await, false);
+                self.evidence.add_load_samples(samples, only_warns);
             }
         }
         self.give_up(MissingEvidence::StoryUnfinished).await;
@@ -157,8 +161,7 @@ impl Phases {
             self.wait_until_ready(&participants.servers, "the nodes are ready again after a restart").await;
             "ready".to_owned()
         };
-        self.evidence
-            .transcribe_step(&format!("{} restarts gracefully", self.world.name(server)), restart)
-            .await;
+        let step = format!("{} restarts gracefully", self.world.name(server));
+        self.evidence.transcribe_step(&step, restart).await;
     }
 }

@@ -1,16 +1,18 @@
 //! Checks that actions, such as a compaction, still work after the faults. Only those count that could be repeated in
 //! the rehearsal, the run without faults.
 //!
-//! A run repeats them last, because an action may change anything.
+//! `rehearse_actions` finds out which those are. `repeat_actions` is the last step of a run with faults, because an
+//! action may change anything. A *sweep* tries one action on each of its servers.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_sim::NodeId;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::convergence::reads_like_error;
-use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, RESTART, RETRY};
-use crate::outcome::{Capability, Measurement, MissingEvidence, RunPass, WorkingShare};
+use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, RESTART, RETRY, Server};
+use crate::outcome::{Baseline, Capability, Measurement, MissingEvidence, RunPass, WorkingShare};
 
 /// How many rounds over all servers an action gets to succeed once. The pause between the rounds grows.
 const BRIEF_ROUNDS: u32 = 3;
@@ -44,25 +46,23 @@ impl ActionTrial {
 impl Phases {
     /// Returns a trial for each action that names its servers and is meant to finish.
     fn trials(&self) -> Vec<ActionTrial> {
-        let all = self.faults.actions().all.clone().into_iter();
-        all.filter(|(_, action)| !action.servers.is_empty() && !action.is_endless)
-            .map(|(name, action)| ActionTrial {
-                name,
-                action,
-                failing: Vec::new(),
-                successes: 0,
-                last_error: None,
-            })
-            .collect()
+        let mut all = self.faults.actions().all.clone();
+        all.retain(|_, action| !action.servers.is_empty() && !action.is_endless);
+        let trial = |(name, action)| ActionTrial {
+            name,
+            action,
+            failing: Vec::new(),
+            successes: 0,
+            last_error: None,
+        };
+        all.into_iter().map(trial).collect()
     }
 
-    fn servers_of(&self, trial: &ActionTrial) -> Vec<NodeId> {
-        let works = |node| {
-            self.world.is_up(node)
-                && self.faults.member_list().is_member(node)
-                && !self.stage.is_damaged(node)
-        };
-        trial.action.servers.iter().copied().filter(|node| works(*node)).collect()
+    fn working_servers(&self, trial: &ActionTrial) -> Vec<NodeId> {
+        let mut servers = trial.action.servers.to_vec();
+        servers.retain(|&node| self.world.is_up(node) && !self.stage.is_damaged(node));
+        servers.retain(|&node| self.faults.member_list().is_member(node));
+        servers
     }
 
     async fn attempt(&self, trial: &mut ActionTrial, server: NodeId) -> ActionEnd {
@@ -81,8 +81,7 @@ impl Phases {
 
     /// Runs each action several times, and once more after all the others.
     ///
-    /// Records in the baseline which actions kept succeeding, and whether the clients' operations still work
-    /// afterwards.
+    /// Adds to the baseline which actions kept succeeding, and whether the clients' operations still work afterwards.
     pub(super) async fn rehearse_actions(
         &self,
         participants: &Participants,
@@ -90,7 +89,7 @@ impl Phases {
         repeats: u64,
     ) {
         let (all, mut repeatable) = (self.trials(), Vec::new());
-        let count = all.len();
+        let action_count = all.len();
         for mut trial in all {
             self.faults.note_rehearsed(&trial.action);
             let mut sweeps = 0;
@@ -105,7 +104,7 @@ impl Phases {
         let mut found = Vec::new();
         for mut trial in repeatable {
             // A third sweep shows whether the other actions have broken this one.
-            if count == 1 || self.sweep(participants, &mut trial, 2).await {
+            if action_count == 1 || self.sweep(participants, &mut trial, 2).await {
                 found.push(trial.measurement());
             }
         }
@@ -114,7 +113,7 @@ impl Phases {
             let examiner =
                 self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory);
             let after = examiner.measure(&mut Vec::new()).await;
-            if self.meter.with(|it| it.baseline.exceeds(&after)) {
+            if self.meter.with(|availability| availability.baseline.exceeds(&after)) {
                 self.evidence.transcribe("the operations after the actions", "fewer of them succeed", false);
                 survives = false;
             }
@@ -127,7 +126,8 @@ impl Phases {
     async fn sweep(&self, participants: &Participants, trial: &mut ActionTrial, nth: u64) -> bool {
         let start_of = |node| self.world.is_up(node).then(|| self.world.starts(node));
         let starts = || -> Vec<_> { participants.server_nodes().map(start_of).collect() };
-        let (before, earlier, mut servers) = (starts(), trial.successes, self.servers_of(trial));
+        let (starts_before, successes_before) = (starts(), trial.successes);
+        let mut servers = self.working_servers(trial);
         // Alternate the order, or an action that hands the leadership to the next server would seem to work on all.
         if nth % 2 == 1 {
             servers.reverse();
@@ -135,8 +135,9 @@ impl Phases {
         for round in 0..BRIEF_ROUNDS {
             for &server in &servers {
                 let outcome = self.attempt(trial, server).await;
-                let output = self.faults.take_action_output();
-                let (name, is_done) = (&trial.name, outcome == ActionEnd::Done);
+                let is_done = outcome == ActionEnd::Done;
+                let (name, output) = (&trial.name, self.faults.take_action_output());
+                // The transcript shows the first two sweeps, without their failed retries.
                 if nth < 2 && (round == 0 || is_done) {
                     let again = if nth == 0 { "" } else { ", again" };
                     let request = format!("action {name} on {}{again}", self.world.name(server));
@@ -149,17 +150,21 @@ impl Phases {
                 {
                     self.evidence.warn(format!("the action `{name}` exits with 0, but prints: {error:.200}"));
                 }
-                trial.failing.extend((!is_done).then_some(server));
+                if !is_done {
+                    trial.failing.push(server);
+                }
                 sleep(RESTART).await;
-                if outcome == ActionEnd::TimedOut || starts() != before {
+                if outcome == ActionEnd::TimedOut || starts() != starts_before {
                     // Start the servers that the action has stopped, as the end of a storm does.
-                    let running =
-                        participants.servers.iter().zip(&before).filter(|(_, start)| start.is_some());
-                    running.for_each(|(server, _)| self.world.restart(server.id()));
+                    for (node, start) in participants.server_nodes().zip(&starts_before) {
+                        if start.is_some() {
+                            self.world.restart(node);
+                        }
+                    }
                     return false;
                 }
             }
-            if trial.successes > earlier {
+            if trial.successes > successes_before {
                 return true;
             }
             sleep(RETRY * (1 << round)).await;
@@ -169,21 +174,22 @@ impl Phases {
 
     /// Repeats the actions that have not succeeded since the last fault, and records those that no longer work.
     pub(super) async fn repeat_actions(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
-        let mut finished = participants.servers.iter().filter(|server| server.has_finished());
-        let baseline = match self.pass.clone() {
-            // The test has shut a server down.
-            _ if finished.any(|server| self.world.has_ever_listened(server.id())) => return,
+        let was_shut_down =
+            |server: &Rc<dyn Server>| server.has_finished() && self.world.has_ever_listened(server.id());
+        let baseline = match &self.pass {
+            _ if participants.servers.iter().any(was_shut_down) => return,
             RunPass::First => None,
             RunPass::Second(baseline) => Some(baseline),
             RunPass::Only | RunPass::Rehearsal { .. } => return,
         };
         let (mut due, mut others) = (Vec::new(), Vec::new());
         for trial in self.trials() {
-            let servers = self.servers_of(&trial);
+            let servers = self.working_servers(&trial);
+            if servers.is_empty() || baseline.is_some_and(|baseline| !baseline.is_repeatable(&trial.name)) {
+                continue;
+            }
             // If a fault may have broken the action, `in_doubt` returns the servers on which it last failed.
             match self.faults.actions().in_doubt(&trial.name) {
-                _ if servers.is_empty()
-                    || baseline.as_ref().is_some_and(|it| !it.is_repeatable(&trial.name)) => {}
                 Some(mut failing) => {
                     failing.retain(|server| servers.contains(server));
                     due.push(ActionTrial { failing, ..trial });
@@ -191,18 +197,39 @@ impl Phases {
                 None => others.push(trial),
             }
         }
-        // A seed's first pass only lists what fails. A second pass has the baseline, and waits for it to work.
-        let Some(baseline) = baseline else {
-            self.evidence.note_repeated_actions(due.iter().map(|trial| trial.name.clone()));
-            for round in 0..BRIEF_ROUNDS {
-                for trial in due.iter_mut().filter(|trial| trial.successes == 0) {
-                    sleep(RETRY * round).await;
-                    self.retry(trial).await;
-                }
+        let Some(baseline) = baseline else { return self.list_failing_actions(due).await };
+        let broken = self.await_working_actions(baseline, due, others).await;
+        // A client of the test's own, or a fault, may have removed what an action needs.
+        let is_certain = baseline.survives_actions
+            && !(front_end.has_final_checks()
+                || front_end.may_change_members()
+                || self.may_refuse_writes(participants));
+        for ActionTrial { name, last_error, .. } in broken {
+            let missing = MissingEvidence::ActionStaysBroken { name };
+            self.report_outages([self.outage(missing, is_certain, last_error)]);
+        }
+    }
+
+    /// Tries the actions briefly, in a seed's first pass. If the rehearsal does better, the seed gets a second pass.
+    async fn list_failing_actions(&self, mut due: Vec<ActionTrial>) {
+        self.evidence.note_repeated_actions(due.iter().map(|trial| trial.name.clone()));
+        for round in 0..BRIEF_ROUNDS {
+            for trial in due.iter_mut().filter(|trial| trial.successes == 0) {
+                sleep(RETRY * round).await;
+                self.retry(trial).await;
             }
-            let found = due.iter().map(ActionTrial::measurement).filter(|it| it.share != WorkingShare::All);
-            return self.evidence.add_shortfalls(found);
-        };
+        }
+        let found = due.iter().map(ActionTrial::measurement).filter(|found| found.share != WorkingShare::All);
+        self.evidence.add_shortfalls(found);
+    }
+
+    /// Retries the `due` actions, in a second pass, until they work as in the baseline. Returns those that never do.
+    async fn await_working_actions(
+        &self,
+        baseline: &Baseline,
+        mut due: Vec<ActionTrial>,
+        mut others: Vec<ActionTrial>,
+    ) -> Vec<ActionTrial> {
         let (give_up_at, mut pause) = (self.world.now() + self.recovery_timeout(), RETRY);
         let works = |trial: &ActionTrial| !baseline.exceeds(&[trial.measurement()]);
         loop {
@@ -211,13 +238,13 @@ impl Phases {
             }
             others.extend(due.extract_if(.., |trial| works(trial)));
             if due.is_empty() || pause == MAX_PAUSE && self.world.now() >= give_up_at {
-                break;
+                return due;
             }
             // One action may prepare what a failing one needs, and the next may undo that. So run them in the order
             // of the rehearsal, and retry the failing ones after each.
             others.sort_by(|a, b| a.name.cmp(&b.name));
             for mut other in std::mem::take(&mut others) {
-                other.failing = self.servers_of(&other);
+                other.failing = self.working_servers(&other);
                 self.retry(&mut other).await;
                 for round in 0..BRIEF_ROUNDS {
                     for trial in due.iter_mut().filter(|trial| !works(trial)) {
@@ -229,22 +256,12 @@ impl Phases {
             sleep(pause).await;
             pause = MAX_PAUSE.min(2 * pause);
         }
-        let is_certain = baseline.survives_actions && !self.may_break_actions(participants, front_end);
-        for ActionTrial { name, last_error, .. } in due {
-            let gap = MissingEvidence::ActionStaysBroken { name };
-            self.record(vec![self.meter.with(|it| it.partial_outage(gap, is_certain, last_error))]);
-        }
-    }
-
-    /// Returns whether a client of the test's own, or a fault, may have removed what an action needs.
-    fn may_break_actions(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) -> bool {
-        front_end.has_final_checks() || front_end.may_change_members() || self.may_refuse_writes(participants)
     }
 
     /// Tries an action where it has failed, and on further servers until it has succeeded somewhere.
     async fn retry(&self, trial: &mut ActionTrial) {
         let mut servers = trial.failing.clone();
-        servers.extend(self.servers_of(trial).into_iter().filter(|it| !trial.failing.contains(it)));
+        servers.extend(self.working_servers(trial).into_iter().filter(|node| !trial.failing.contains(node)));
         for server in servers {
             if trial.successes > 0 && !trial.failing.contains(&server) || !self.world.is_up(server) {
                 continue;

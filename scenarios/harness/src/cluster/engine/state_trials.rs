@@ -1,5 +1,6 @@
-//! Shows in the rehearsal that the convergence check can fail: writes must change the state of the replicas, but not
-//! that of one which is cut off.
+//! Shows in the rehearsal, the run without faults, that the check of convergence can fail. The *state* of a replica is
+//! what the test's own function or command says about its data. Writes must change it (`rehearse_state`), but not while
+//! the replica is cut off (`cut_off_replicas`, which gets a run of its own).
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -26,6 +27,7 @@ const MAX_CUT_OFF: usize = 2;
 type DescribedState = Result<String, String>;
 
 /// What the state of a replica does while that is cut off.
+#[derive(PartialEq)]
 enum CutOffState {
     /// It differs from that of the others, or it cannot be read.
     Own,
@@ -48,7 +50,8 @@ impl Phases {
         };
         let before = states(&group).await;
         show(&before, "");
-        let Some(driver) = driver.filter(|_| !group.iter().all(|it| it.has_static_state())) else { return };
+        let is_static = group.iter().all(|server| server.has_static_state());
+        let (Some(driver), false) = (driver, is_static) else { return };
         let mut after = before.clone();
         for round in 0..STATE_ROUNDS {
             self.change_data(driver, round, ProbeLog::InHistory).await;
@@ -59,21 +62,24 @@ impl Phases {
         }
         // A correct state may describe something else than the data, such as the members.
         let must_change = self.plan.strictness.is_strict
-            || before.iter().flatten().next().is_some_and(|it| reads_like_error(it));
+            || before.iter().flatten().next().is_some_and(|state| reads_like_error(state));
         if must_change && after == before {
             after = self.await_states(&group, |states| states != before).await;
         }
         show(&after, " after writes");
-        if after != before && group.len() > 1 && !differ(&before) && !differ(&after) {
-            self.evidence.request_experiment(Experiment::CutOff);
-        }
-        let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
-        let gap =
-            MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
-        match must_change {
-            // An obstacle says why the test would pass without testing what it should.
-            true => self.evidence.set_obstacle(&gap),
-            false => self.evidence.warn(self.plan.strictness.warning(&gap)),
+        if after != before {
+            if group.len() > 1 && !differ(&before) && !differ(&after) {
+                self.evidence.request_experiment(Experiment::CutOff);
+            }
+        } else if let Some(state) = after.iter().flatten().next() {
+            let missing =
+                MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
+            if must_change {
+                // An obstacle says why the test would pass without testing what it should.
+                self.evidence.set_obstacle(&missing);
+            } else {
+                self.evidence.warn(self.plan.strictness.warning(&missing));
+            }
         }
     }
 
@@ -82,33 +88,37 @@ impl Phases {
         for mut group in participants.groups_with_state() {
             group.retain(|server| self.must_agree(server.as_ref()) && !server.has_static_state());
             let asking = self.asking_other_replicas(&group).await;
-            let mut order = Vec::from_iter((0..group.len()).rev().filter(|_| group.len() > 1));
+            if group.len() < 2 {
+                continue;
+            }
+            // The suspects come first, and otherwise the last replica. One trial in which a state changes is enough.
+            let mut order: Vec<_> = (0..group.len()).rev().collect();
             order.order_by_key(|index| !asking.contains(index));
             for index in order.into_iter().take(MAX_CUT_OFF) {
                 let node = group[index].id();
-                let mut others = Vec::from_iter(participants.server_nodes());
-                others.extend(participants.clients.iter().map(|client| client.host));
-                others.retain(|other| *other != node);
+                let clients = participants.clients.iter().map(|client| client.host);
+                let others: Vec<_> =
+                    participants.server_nodes().chain(clients).filter(|other| *other != node).collect();
                 let before = group[index].state().await;
                 self.world.partition(&[node], &others);
                 let found = self.while_cut_off(driver, &group, index, &before, asking.contains(&index)).await;
                 self.world.heal();
-                let name = self.world.name(node);
-                let request = format!("state of {name} while it is cut off");
-                match found {
-                    CutOffState::Unchanged => continue,
-                    CutOffState::Own => self.evidence.transcribe(&request, "not that of the others", true),
-                    CutOffState::Foreign => {
-                        self.evidence.transcribe(&request, "comes from another node", false);
-                        let gap = MissingEvidence::StateNotLocal { name };
-                        match self.stage.context().edition().needs_local_state {
-                            true => self.evidence.set_obstacle(&gap),
-                            false => self.evidence.warn(gap.summary()),
-                        }
-                    }
+                if found != CutOffState::Unchanged {
+                    self.report_cut_off(self.world.name(node), found == CutOffState::Own);
+                    break;
                 }
-                break;
             }
+        }
+    }
+
+    fn report_cut_off(&self, name: String, is_own: bool) {
+        let answer = if is_own { "not that of the others" } else { "comes from another node" };
+        self.evidence.transcribe(&format!("state of {name} while it is cut off"), answer, is_own);
+        let missing = MissingEvidence::StateNotLocal { name };
+        if !is_own && self.stage.context().edition().needs_local_state {
+            self.evidence.set_obstacle(&missing);
+        } else if !is_own {
+            self.evidence.warn(missing.summary());
         }
     }
 
@@ -134,16 +144,14 @@ impl Phases {
                 return CutOffState::Own;
             }
         }
-        match has_changed {
-            false => CutOffState::Unchanged,
-            // All replicas may still be applying earlier writes.
-            true if is_own(&self.await_states(group, is_own).await) => CutOffState::Own,
-            true => CutOffState::Foreign,
+        if !has_changed {
+            return CutOffState::Unchanged;
         }
+        // All replicas may still be applying earlier writes.
+        if is_own(&self.await_states(group, is_own).await) { CutOffState::Own } else { CutOffState::Foreign }
     }
 
-    /// Returns the indices of the replicas whose command does not ask their own node, but one that also supplies the
-    /// state of another replica.
+    /// Returns the indices of the replicas whose command asks not their own node, but one that another also asks.
     async fn asking_other_replicas(&self, group: &[Rc<dyn Server>]) -> Vec<usize> {
         let mut sources = Vec::new();
         for server in group {
@@ -166,14 +174,14 @@ impl Phases {
         // The command has ended, whereas the processes of the server still run.
         let running = if ends.is_empty() { Vec::new() } else { self.world.threads_of(node) };
         ends.retain(|end| {
-            end.owner.as_ref().is_some_and(|owner| running.iter().all(|it| it.pid != owner.pid))
+            end.owner.as_ref().is_some_and(|owner| running.iter().all(|thread| thread.pid != owner.pid))
         });
         let is_local = ends.is_empty() || self.world.data_messages(node, node) > local_messages;
         ends.iter().map(|end| end.peer).chain(is_local.then_some(node)).collect()
     }
 
     /// Has each client write, and gives the replicas a moment to follow.
-    async fn change_data(&self, driver: &Driver, round: usize, keep: ProbeLog) {
+    async fn change_data(&self, driver: &Driver, round: usize, log: ProbeLog) {
         let mut tasks = vec![ProbeOp::Write];
         // A state may show only some keys, and a plain probe writes a new one.
         if round == 1 {
@@ -182,14 +190,13 @@ impl Phases {
         }
         for task in tasks {
             for client in driver.names() {
-                driver.probe(Probe::new(client, task.clone()), keep).await;
+                driver.probe(Probe::new(client, task.clone()), log).await;
             }
         }
         sleep(RETRY).await;
     }
 
-    /// Reads the states until `suffices` accepts them. Replication may be slow, so it waits as long as the convergence
-    /// check would.
+    /// Reads the states until `suffices` accepts them. Replication may be slow, so it waits until the deadline.
     async fn await_states(
         &self,
         group: &[Rc<dyn Server>],

@@ -1,5 +1,4 @@
-//! Reports suspicious behaviour that a correct system could show too: as a warning, or in a strict test as missing
-//! evidence.
+//! Reports behaviour that a correct system could show too: as a warning, or in a strict test as missing evidence.
 
 use crate::Stage;
 use crate::outcome::MissingEvidence;
@@ -36,40 +35,40 @@ impl Strictness {
         }
     }
 
-    pub(super) fn report_outage(self, stage: &Stage, Outage { gap, prevents_pass, error }: Outage) {
+    /// Records each outage as missing evidence or as a warning. Returns whether the run can still pass.
+    pub(super) fn report_outages(self, stage: &Stage, outages: impl IntoIterator<Item = Outage>) -> bool {
         // A test that has chosen a policy needs no advice on how to choose one.
         let is_declared = self.policy() != PartialOutages::Auto && self.syntax != AdviceSyntax::Flags;
-        let evidence = &stage.context().evidence;
-        match prevents_pass {
-            true => evidence.add_outage(gap, error),
-            false if is_declared => evidence.note(gap.warning()),
-            false => evidence.note(self.warning(&gap)),
-        };
+        let (evidence, mut may_pass) = (&stage.context().evidence, true);
+        for Outage { gap: missing, prevents_pass, error } in outages {
+            if prevents_pass {
+                may_pass = false;
+                evidence.add_outage(missing, error);
+            } else {
+                evidence.note(if is_declared { missing.warning() } else { self.warning(&missing) });
+            }
+        }
+        may_pass
     }
 
     /// Says what was seen, and what the test can declare about it.
-    pub(super) fn warning(self, gap: &MissingEvidence) -> String {
-        let declaration = match (gap, self.syntax) {
-            (_, AdviceSyntax::Flags) => return format!("{} (--strict fails on this)", gap.warning()),
-            (
-                MissingEvidence::IdleServer { name } | MissingEvidence::SilentSinceRestart { name },
-                AdviceSyntax::Rust,
-            ) => {
-                format!("call `.idle({name:?})`")
+    pub(super) fn warning(self, missing: &MissingEvidence) -> String {
+        if self.syntax == AdviceSyntax::Flags {
+            return format!("{} (--strict fails on this)", missing.warning());
+        }
+        let (in_rust, in_toml) = match missing {
+            MissingEvidence::IdleServer { name } | MissingEvidence::SilentSinceRestart { name } => {
+                (format!("call `.idle({name:?})`"), "give its [[node]] `idle = true`")
             }
-            (MissingEvidence::IdleServer { .. } | MissingEvidence::SilentSinceRestart { .. }, _) => {
-                "give its [[node]] `idle = true`".into()
+            MissingEvidence::StateNeverChanges { .. } => {
+                ("call `.static_state()`".into(), "give its [[node]] `static-state = true`")
             }
-            (MissingEvidence::StateNeverChanges { .. }, AdviceSyntax::Rust) => {
-                "call `.static_state()`".into()
-            }
-            (MissingEvidence::StateNeverChanges { .. }, _) => {
-                "give its [[node]] `static-state = true`".into()
-            }
-            (_, AdviceSyntax::Rust) => "call `.partial_outages(PartialOutages::Warn)`".into(),
-            (_, AdviceSyntax::Toml) => "set `partial-outages = \"warn\"` in [check]".into(),
+            _ => (
+                "call `.partial_outages(PartialOutages::Warn)`".into(),
+                "set `partial-outages = \"warn\"` in [check]",
+            ),
         };
-        self.advise(&gap.warning(), &declaration)
+        self.advise(&missing.warning(), if self.syntax == AdviceSyntax::Rust { &in_rust } else { in_toml })
     }
 
     pub(super) fn advise(self, what: &str, declaration: &str) -> String {

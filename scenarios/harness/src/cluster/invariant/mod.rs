@@ -50,6 +50,15 @@ enum InvariantRule {
     },
 }
 
+impl InvariantRule {
+    fn compared_value(&self) -> Option<&String> {
+        match self {
+            Self::One(name) | Self::NeverDecreases(name) => Some(name),
+            Self::AtMost { .. } => None,
+        }
+    }
+}
+
 impl Invariant {
     /// Demands that all matching lines have the same `value`.
     pub fn one(line: &str, value: &str) -> Invariant {
@@ -102,11 +111,9 @@ impl Invariant {
     #[doc(hidden)]
     pub fn compile(self) -> Result<CompiledInvariant, InvariantError> {
         let pattern = Regex::new(&self.line).map_err(|error| InvariantError::Pattern(error.to_string()))?;
-        let known = Vec::from_iter(pattern.capture_names().flatten().chain([NODE, START]).map(str::to_owned));
-        let compared = match &self.rule {
-            InvariantRule::One(name) | InvariantRule::NeverDecreases(name) => Some(name),
-            InvariantRule::AtMost { .. } => None,
-        };
+        let known: Vec<_> =
+            pattern.capture_names().flatten().chain([NODE, START]).map(str::to_owned).collect();
+        let compared = self.rule.compared_value();
         if let Some(name) = self.per.iter().chain(compared).find(|name| !known.contains(name)) {
             return Err(InvariantError::UnknownValue { name: name.clone(), known });
         }

@@ -1,4 +1,5 @@
 //! Matches the servers' log lines against one invariant while a story runs, and fails the run at a violation.
+//! Under `Invariant::once_sent`, a line is *public* once its node has sent a message after it. Otherwise all lines are.
 
 use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;
@@ -65,17 +66,17 @@ impl InvariantMonitor {
         };
         if monitor.invariant.is_rare && monitor.needs_match() {
             // Declare the event, so that some run of the campaign must have a matching line.
-            monitor.evidence.count_event(&monitor.event(), 0);
+            monitor.evidence.count_event(&monitor.event_name(), 0);
         }
         monitor
     }
 
     /// Returns whether the rule has checked nothing unless some line matches.
     fn needs_match(&self) -> bool {
-        !matches!(self.invariant.rule, InvariantRule::AtMost { .. })
+        self.invariant.rule.compared_value().is_some()
     }
 
-    fn event(&self) -> String {
+    fn event_name(&self) -> String {
         format!("a line for the invariant {}", self.name)
     }
 
@@ -93,25 +94,17 @@ impl InvariantMonitor {
             (None, START) => start.to_string(),
             (None, _) => String::new(),
         };
-        let value = match rule {
-            InvariantRule::One(name) | InvariantRule::NeverDecreases(name) => value_of(name),
-            InvariantRule::AtMost { .. } => String::new(),
-        };
-        let line = MatchedLine {
-            node,
-            start,
-            sends: world.sends(node, start),
-            at: world.now(),
-            text: format!("{text:.300}"),
-            value,
-        };
-        if matches!(rule, InvariantRule::NeverDecreases(_)) && compare(&line.value, "0").is_none() {
+        let value = rule.compared_value().map(value_of).unwrap_or_default();
+        let (sends, at, text) = (world.sends(node, start), world.now(), format!("{text:.300}"));
+        let line = MatchedLine { node, start, sends, at, text, value };
+        let is_number = || compare(&line.value, "0").is_some();
+        if matches!(rule, InvariantRule::NeverDecreases(_)) && !is_number() {
             let witness = format!("{:?} is not a number{}", line.value, self.quote(&line));
             return self.evidence.end(Verdict::Undecided, Violation::new("claim", name, witness));
         }
         let mut all = self.lines.borrow_mut();
         if all.is_empty() && self.invariant.is_rare {
-            self.stage.sometimes(&self.event());
+            self.stage.sometimes(&self.event_name());
         }
         let earlier = all.entry(per.iter().map(value_of).collect()).or_default();
         if let Some(conflict) = self.conflict(earlier, &line) {
@@ -134,31 +127,28 @@ impl InvariantMonitor {
 
     /// Reports the contradictions whose nodes have both sent by now, and forgets those that a restart has resolved.
     fn check_unsent(&self) {
-        let (InvariantRule::One(name) | InvariantRule::NeverDecreases(name)) = &self.invariant.rule else {
-            return;
-        };
+        let Some(name) = self.invariant.rule.compared_value() else { return };
         let may_count =
-            |it: &MatchedLine| self.is_public(it) || self.stage.world().starts(it.node) == it.start;
+            |line: &MatchedLine| self.is_public(line) || self.stage.world().starts(line.node) == line.start;
         for ConflictingLines { earlier, later } in self.unsent.take() {
             if self.is_public(&earlier) && self.is_public(&later) {
-                self.report(&self.change(name, &earlier, &later), &later);
+                self.report(&self.describe_change(name, &earlier, &later), &later);
             } else if may_count(&earlier) && may_count(&later) {
                 self.unsent.borrow_mut().push(ConflictingLines { earlier, later });
             }
         }
     }
 
-    fn change(&self, name: &str, earlier: &MatchedLine, later: &MatchedLine) -> String {
+    fn describe_change(&self, name: &str, earlier: &MatchedLine, later: &MatchedLine) -> String {
         format!("{name} was {:?}, and then {:?}{}", earlier.value, later.value, self.quote(earlier))
     }
 
-    /// Describes how `line` conflicts with the `earlier` lines, if it does. Also removes lines from
-    /// `earlier` that can no longer cause a conflict.
+    /// Describes how `line` conflicts with the `earlier` lines, and removes those that can no longer cause a conflict.
     fn conflict(&self, earlier: &mut VecDeque<MatchedLine>, line: &MatchedLine) -> Option<String> {
         let name = match &self.invariant.rule {
             InvariantRule::One(name) | InvariantRule::NeverDecreases(name) => name,
             InvariantRule::AtMost { lines, within } => {
-                earlier.drain(..earlier.partition_point(|it| line.at - it.at > *within));
+                earlier.drain(..earlier.partition_point(|other| line.at - other.at > *within));
                 return (earlier.len() >= *lines).then(|| match earlier.front() {
                     None => "this one does".to_owned(),
                     Some(first) => format!(
@@ -170,39 +160,39 @@ impl InvariantMonitor {
                 });
             }
         };
-        let is_public = |it: &MatchedLine| self.is_public(it);
-        let is_own = |it: &MatchedLine| it.node == line.node && it.start == line.start;
-        let contradicts = |it: &&MatchedLine| match self.invariant.rule {
-            InvariantRule::One(_) => it.value != line.value,
-            _ => compare(&line.value, &it.value) == Some(Ordering::Less),
+        let is_public = |other: &MatchedLine| self.is_public(other);
+        let is_own = |other: &MatchedLine| other.node == line.node && other.start == line.start;
+        let contradicts = |other: &&MatchedLine| match self.invariant.rule {
+            InvariantRule::One(_) => other.value != line.value,
+            _ => compare(&line.value, &other.value) == Some(Ordering::Less),
         };
         // A conflict within one start of a node counts at once. Otherwise the earlier line must be public, and between
         // two nodes both lines must be, since a crash may still undo a decision that was never sent.
-        let counts_now =
-            |it: &MatchedLine| is_own(it) || is_public(it) && (it.node == line.node || is_public(line));
-        let conflict = earlier.iter().filter(|it| counts_now(it)).rfind(contradicts);
-        let text = conflict.map(|it| self.change(name, it, line));
+        let counts_now = |other: &MatchedLine| {
+            is_own(other) || is_public(other) && (other.node == line.node || is_public(line))
+        };
+        let conflict = earlier.iter().filter(|other| counts_now(other)).rfind(contradicts);
+        let text = conflict.map(|other| self.describe_change(name, other, line));
         let mut unsent = self.unsent.borrow_mut();
-        for other in earlier.iter().filter(|it| !counts_now(it) && it.node != line.node).filter(contradicts) {
+        for other in
+            earlier.iter().filter(|other| !counts_now(other) && other.node != line.node).filter(contradicts)
+        {
             // The first contradiction between two nodes is also the first to count.
-            if !unsent.iter().any(|it| it.earlier.node == other.node && it.later.node == line.node) {
+            if !unsent
+                .iter()
+                .any(|conflict| conflict.earlier.node == other.node && conflict.later.node == line.node)
+            {
                 unsent.push(ConflictingLines { earlier: other.clone(), later: line.clone() });
             }
         }
         // The latest public line stands for all before it, and the new line replaces its node's unsent ones.
         earlier.drain(..earlier.iter().rposition(is_public).unwrap_or(0));
-        earlier.retain(|it| is_public(it) || it.node != line.node);
+        earlier.retain(|other| is_public(other) || other.node != line.node);
         text
     }
 
-    fn quote(&self, line: &MatchedLine) -> String {
-        format!(
-            "\nat {}, {} (start {}): {}",
-            span(line.at),
-            self.stage.world().name(line.node),
-            line.start,
-            printable(&line.text)
-        )
+    fn quote(&self, MatchedLine { node, start, at, text, .. }: &MatchedLine) -> String {
+        format!("\nat {}, {} (start {start}): {}", span(*at), self.stage.world().name(*node), printable(text))
     }
 
     /// Records at the end of a run whether the invariant had anything to check.
@@ -226,8 +216,8 @@ fn compare(one: &str, other: &str) -> Option<Ordering> {
     let integer = |text: &str| {
         text.strip_prefix("0x").map_or_else(|| text.parse(), |hex| i128::from_str_radix(hex, 16)).ok()
     };
-    match integer(one).zip(integer(other)) {
-        Some((one, other)) => Some(one.cmp(&other)),
-        None => one.parse::<f64>().ok()?.partial_cmp(&other.parse().ok()?),
+    match (integer(one), integer(other)) {
+        (Some(one), Some(other)) => Some(one.cmp(&other)),
+        _ => one.parse::<f64>().ok()?.partial_cmp(&other.parse().ok()?),
     }
 }

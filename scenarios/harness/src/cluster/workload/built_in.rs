@@ -1,5 +1,4 @@
-//! The constructors of the built-in workloads of a Rust cluster test. Each joins a generator, a codec and a checker
-//! from the top module `workloads`.
+//! The built-in workloads of a Rust cluster test. Each joins a generator, a codec and a checker from `workloads`.
 
 use stormglass_checker::transactions::Isolation;
 use stormglass_checker::workloads;
@@ -76,12 +75,8 @@ impl Workload<ListOp, Vec<u64>> {
             other => unreachable!("a list has no {other:?}"),
         };
         let generator = MappedGenerator::new(BasicGenerator::new(OpMix::Set), encode);
-        let mut workload = Workload::untyped(
-            generator,
-            ListCodec,
-            BuiltIn::Model(ModelName::AppendList),
-            Level::Linearizable,
-        );
+        let checker = BuiltIn::Model(ModelName::AppendList);
+        let mut workload = Workload::untyped(generator, ListCodec, checker, Level::Linearizable);
         workload.rules.has_typed_format = true;
         workload
     }
@@ -95,15 +90,8 @@ impl Workload<LogOp, Vec<Message>> {
     /// each client must get every acknowledged message.
     pub fn logs() -> Self {
         let checker = BuiltIn::Workload(workloads::Workload::Kafka);
-        Workload {
-            may_block: true,
-            ..Workload::untyped(
-                LogGenerator::new(Values::Distinctive),
-                LogCodec,
-                checker,
-                Level::Linearizable,
-            )
-        }
+        let generator = LogGenerator::new(Values::Distinctive);
+        Workload { may_block: true, ..Workload::untyped(generator, LogCodec, checker, Level::Linearizable) }
     }
 }
 

@@ -72,6 +72,7 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
         let codec = Rc::new(DebugCodec { classify: self.classify.clone(), records: RefCell::default() });
         let kept = codec.clone();
         let checker: Checker = Box::new(move |rules, operations, _| {
+            // The codec has kept the typed operations, in the order of the untyped ones that have the times and flags.
             let mut records = kept.records.borrow_mut();
             for (record, operation) in records.iter_mut().zip(operations) {
                 record.client = operation.client;
@@ -148,7 +149,7 @@ impl<Op: Clone + Debug, Reply: Debug> Codec<Op, Reply> for DebugCodec<Op, Reply>
     }
 
     fn answered(&self, op: &Op, reply: &Reply) -> Result<Operation, &'static str> {
-        Ok(answered(self.verb(op), op, reply))
+        Ok(answered_operation(self.verb(op), op, reply))
     }
 
     fn describe(&self, op: &Op, reply: Option<&Reply>) -> String {
@@ -175,7 +176,7 @@ impl<Op: Clone + Debug, Reply: Debug> Codec<Op, Reply> for DebugCodec<Op, Reply>
 }
 
 /// Returns an operation whose reply only an export shows, since nothing here can interpret it.
-fn answered(verb: &str, op: &dyn Debug, reply: &dyn Debug) -> Operation {
+fn answered_operation(verb: &str, op: &dyn Debug, reply: &dyn Debug) -> Operation {
     let mut fields = Fields::new();
     fields.insert("op".to_owned(), verb.into());
     fields.insert("value".to_owned(), format!("{op:?}").into());

@@ -1,5 +1,4 @@
-//! [`Workload`], which a Rust test passes to `Cluster::run`: a generator of typed operations, and the check of their
-//! history.
+//! [`Workload`], the argument of `Cluster::run`: a generator of typed operations, and the check of their history.
 
 pub(crate) mod built_in;
 pub(crate) mod custom;
@@ -13,7 +12,7 @@ use stormglass_checker::{Model, Phrase};
 
 use self::untyped::UntypedHistory;
 use super::Anomaly;
-use super::engine::{OpEnding, ProbeLog, Purpose, ReplyEffect, ReplyTally};
+use super::engine::{OpEnding, Purpose, ReplyEffect, ReplyTally};
 use super::run_history::{Checker, RunHistory};
 use crate::history::{BuiltIn, CheckRules, Level, Producer};
 use crate::recovery::{DataAccess, OpCategory, OperationKind, ProbeOp};
@@ -64,7 +63,9 @@ pub(crate) struct OperationClass {
 
 /// How a history is recorded and checked.
 pub(crate) enum CheckMethod<Op, Reply> {
+    /// In the types of the user's model, against which it must be linearizable.
     Model(OpenHistory<Op, Reply>),
+    /// As the untyped operations that story files have too. Without a checker, only convergence is checked.
     Untyped { codec: Rc<dyn Codec<Op, Reply>>, checker: Option<Checker> },
 }
 
@@ -128,22 +129,21 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         };
         let classifier = model.clone();
         let classify = Rc::new(move |op: &Op| classify(&classifier, op));
-        let open_journal =
-            move |stage: &Stage, tally: SharedTally, budget| -> Box<dyn OpHistory<Op, Reply>> {
-                let answers = tally.clone();
-                let unchecked = History::new(model.clone());
-                let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
-                let history = stage.history_with_final_reads(model, final_from);
-                history.set_budget(budget);
-                Box::new(TypedHistory { stage: stage.clone(), history, unchecked, tally })
-            };
+        let open_history: OpenHistory<Op, Reply> = Box::new(move |stage, tally, budget| {
+            let answers = tally.clone();
+            let unchecked = History::new(model.clone());
+            let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
+            let history = stage.history_with_final_reads(model, final_from);
+            history.set_budget(budget);
+            Box::new(TypedHistory { stage: stage.clone(), history, unchecked, tally })
+        });
         Workload {
             generator: Box::new(generator),
             final_reads: None,
             classify,
             rules: CheckRules::new(Producer::RustTest, None, Level::Linearizable),
             may_block: true,
-            checking: CheckMethod::Model(Box::new(open_journal)),
+            checking: CheckMethod::Model(open_history),
         }
     }
 
@@ -169,7 +169,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
 
     /// Sets the operations that each client performs after the recovery. They should read everything that was written.
     pub fn final_reads(self, reads: impl IntoIterator<Item = Op>) -> Self {
-        Workload { final_reads: Some(reads.into_iter().collect::<Vec<_>>()), ..self }
+        Workload { final_reads: Some(reads.into_iter().collect()), ..self }
     }
 
     /// Writes numbers of ten digits instead of small ones, so that they can be found in network and disk bytes. They
@@ -198,7 +198,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         }
     }
 
-    /// Fails if nothing would be checked, or if the workload has an option that its check cannot use.
+    /// Opens the history of a run. Fails if nothing would be checked, or if the check cannot use one of the options.
     pub(super) fn start(
         self,
         stage: &Stage,
@@ -206,7 +206,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         checks_convergence: bool,
     ) -> Result<ActiveWorkload<Op, Reply>, String> {
         validate(&self.rules)?;
-        let journal = match self.checking {
+        let history = match self.checking {
             CheckMethod::Model(open) => open(stage, tally, self.rules.budget),
             _ if self.rules.budget.is_some() && self.rules.model().is_none() => {
                 return Err(
@@ -222,7 +222,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
                 Box::new(UntypedHistory { stage: stage.clone(), history, codec, classify: self.classify })
             }
         };
-        Ok(ActiveWorkload { generator: RefCell::new(self.generator), final_reads: self.final_reads, journal })
+        Ok(ActiveWorkload { generator: RefCell::new(self.generator), final_reads: self.final_reads, history })
     }
 }
 
@@ -242,10 +242,8 @@ fn validate(rules: &CheckRules) -> Result<(), String> {
 }
 
 fn classify<M: Model>(model: &M, input: &M::Input) -> OperationClass {
-    let access = match model.read_only(input, None) {
-        true => DataAccess::Read,
-        false => DataAccess::Write(model.key(input).map(str::to_owned).into_iter().collect::<Vec<_>>()),
-    };
+    let keys = || model.key(input).map(str::to_owned).into_iter().collect();
+    let access = if model.read_only(input, None) { DataAccess::Read } else { DataAccess::Write(keys()) };
     OperationClass { name: model.describe(input, None).verb.to_owned(), access, large_bytes: 0 }
 }
 
@@ -253,9 +251,10 @@ fn classify<M: Model>(model: &M, input: &M::Input) -> OperationClass {
 pub(crate) struct ActiveWorkload<Op, Reply> {
     pub(crate) generator: RefCell<Box<dyn Generate<Op, Reply>>>,
     pub(crate) final_reads: Option<Vec<Op>>,
-    pub(crate) journal: Box<dyn OpHistory<Op, Reply>>,
+    pub(crate) history: Box<dyn OpHistory<Op, Reply>>,
 }
 
+/// Draws operations with the user's function, and remembers those that can serve as probes and final reads.
 struct UserGenerator<M: Model> {
     model: M,
     draw: Box<DrawOperation<M::Input>>,
@@ -299,25 +298,26 @@ impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for UserGenerator<M> 
             return self.reads.values().next().cloned();
         }
         let mut rng = SmallRng(random);
-        if let ProbeOp::Operation(name) = task {
-            return (0..MAX_DRAWS).find_map(|_| {
-                Some(self.draw(rng.below(u64::MAX), Bias::default()))
-                    .filter(|op| self.model.describe(op, None).verb == name)
-            });
+        let read_percent = if matches!(task, ProbeOp::Operation(_)) { None } else { Some(0) };
+        for _ in 0..MAX_DRAWS {
+            let op = self.draw(rng.below(u64::MAX), Bias { read_percent, ..Bias::default() });
+            let suits = if let ProbeOp::Operation(name) = task {
+                self.model.describe(&op, None).verb == name
+            } else {
+                let has_other_key =
+                    matches!(task, ProbeOp::WriteKey(key) if self.model.key(&op) != Some(key));
+                !self.model.read_only(&op, None) && !has_other_key
+            };
+            if suits {
+                return Some(op);
+            }
         }
-        let bias = Bias { read_percent: Some(0), ..Bias::default() };
-        (0..MAX_DRAWS).find_map(|_| {
-            let op = self.draw(rng.below(u64::MAX), bias);
-            let has_other_key = matches!(task, ProbeOp::WriteKey(key) if self.model.key(&op) != Some(key));
-            (!self.model.read_only(&op, None) && !has_other_key).then_some(op)
-        })
+        None
     }
 
     fn kinds(&self) -> Vec<OperationKind> {
-        self.verbs
-            .iter()
-            .map(|verb| OperationKind { name: (*verb).to_owned(), category: OpCategory::Custom })
-            .collect()
+        let kind = |verb: &&str| OperationKind { name: (*verb).to_owned(), category: OpCategory::Custom };
+        self.verbs.iter().map(kind).collect()
     }
 
     fn final_reads(&self) -> Vec<M::Input> {
@@ -369,7 +369,7 @@ struct TypedHistory<M: Model> {
 
 impl<M: Model> TypedHistory<M> {
     fn history_for(&self, purpose: Purpose) -> &History<M> {
-        if purpose == Purpose::Probe(ProbeLog::InTrace) { &self.unchecked } else { &self.history }
+        if purpose.is_checked() { &self.history } else { &self.unchecked }
     }
 }
 

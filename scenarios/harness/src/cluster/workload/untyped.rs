@@ -8,7 +8,7 @@ use stormglass_sim::guard::unguarded;
 
 use super::{Classify, OpHistory, OperationClass};
 use crate::cluster::VALID;
-use crate::cluster::engine::{OpEnding, ProbeLog, Purpose};
+use crate::cluster::engine::{OpEnding, Purpose};
 use crate::cluster::run_history::{OpenCall, RunHistory, attempt_of};
 use crate::recovery::{Attempt, DataAccess};
 use crate::workloads::codec::Codec;
@@ -27,6 +27,7 @@ impl OperationClass {
     }
 }
 
+/// A history whose operations `codec` converts to those of the checker. A `Call` holds the index of its operation.
 pub(crate) struct UntypedHistory<Op, Reply> {
     pub(crate) stage: Stage,
     pub(crate) history: Rc<RunHistory>,
@@ -50,10 +51,10 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
             // `final_from` is set once the final reads have begun.
             request.is_final =
                 purpose == Purpose::Workload && self.history.answers.borrow().final_from.is_some();
-            let index =
-                self.history.call(client, request, self.codec.describe(op, None), None, purpose).index;
+            let text = self.codec.describe(op, None);
+            let index = self.history.call(client, request, text, None, purpose).index;
             // A probe that only the trace shows has no index in the checked history.
-            if purpose != Purpose::Probe(ProbeLog::InTrace) {
+            if purpose.is_checked() {
                 self.codec.keep(index, op, None);
             }
             Call(index)
@@ -69,7 +70,7 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
             Ok(answered) => {
                 let call = OpenCall { index, purpose };
                 self.history.answer(call, answered, self.codec.describe(op, Some(&reply)));
-                if purpose != Purpose::Probe(ProbeLog::InTrace) {
+                if purpose.is_checked() {
                     self.codec.keep(index, op, Some(reply));
                 }
                 self.history.attempt(call).ending

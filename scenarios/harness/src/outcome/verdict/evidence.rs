@@ -1,4 +1,4 @@
-//! Collects the facts that a front end records about a run, from which the verdict is computed.
+//! Collects the facts that a front end records about a run for its verdict. A *gap* is one `MissingEvidence`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,6 +14,7 @@ use crate::outcome::{ActionCounts, ErrorCounts, Operations, Tested};
 #[derive(Debug, Default)]
 pub(crate) struct Evidence {
     pub(crate) processes: Vec<Process>,
+    /// The nodes and histories of a story in Rust.
     pub(crate) rust: RustStory,
     pub(crate) sanitizers: super::SanitizerReports,
     /// The virtual time at the end of the run.
@@ -43,8 +44,7 @@ pub(crate) struct Evidence {
     pub(crate) expects_faults: bool,
     /// The time at which the clients finished their work. Servers may shut down after that.
     pub(crate) clients_finished_at: Option<Duration>,
-    /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by
-    /// a newline.
+    /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by a newline.
     pub(crate) last_output: String,
 }
 
@@ -59,33 +59,27 @@ impl Evidence {
         self.checks.insert(check.to_owned(), true);
     }
 
-    /// Records missing evidence that the harness cannot detect by itself, such as a story file's
-    /// fault command that failed every time.
+    /// Records missing evidence that only a front end can detect, such as a fault command that failed every time.
     pub(crate) fn add_gap(&mut self, gap: MissingEvidence) {
         self.gaps.push(gap);
     }
 
-    /// Adds a note to the result. Campaigns group notes by their text, so leave out values and
-    /// times.
+    /// Adds a note to the result. Campaigns group notes by their text, so leave out values and times.
     pub(crate) fn note(&mut self, text: impl Into<String>) {
         self.notes.insert(text.into());
     }
 
     /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
     pub(super) fn summarize(&self, tested: &mut Tested) {
-        for exit in self
-            .processes
-            .iter()
-            .flat_map(|process| exits::tolerated(process).chain(exits::tolerated_children(process)))
-        {
+        let tolerated = |process| exits::tolerated(process).chain(exits::tolerated_children(process));
+        for exit in self.processes.iter().flat_map(tolerated) {
             if !exit.is_explained {
                 *tested.unexplained_exits.entry(exit.text.clone()).or_default() += 1;
             }
             *tested.exits.entry(exit.text).or_default() += 1;
         }
-        tested
-            .checks
-            .extend(self.checks.iter().filter(|(_, ran)| **ran).map(|(check, _)| (check.clone(), 1)));
+        let checks_that_ran = self.checks.iter().filter(|(_, ran)| **ran);
+        tested.checks.extend(checks_that_ran.map(|(check, _)| (check.clone(), 1)));
         tested.notes.extend(self.notes.iter().map(|note| (note.clone(), 1)));
         tested.missed.extend(self.missed.iter().map(|event| (event.clone(), 1)));
         tested.errors.clone_from(&self.errors);
@@ -97,10 +91,8 @@ impl Evidence {
     }
 
     fn skipped_checks(&self) -> impl Iterator<Item = MissingEvidence> {
-        self.checks
-            .iter()
-            .filter(|(_, ran)| !**ran)
-            .map(|(check, _)| MissingEvidence::CheckSkipped { check: check.clone() })
+        let skipped = self.checks.iter().filter(|(_, ran)| !**ran);
+        skipped.map(|(check, _)| MissingEvidence::CheckSkipped { check: check.clone() })
     }
 
     /// Returns the evidence that a run lacks if it has ended before its last phase.
@@ -117,12 +109,12 @@ impl Evidence {
         let mut gaps: Vec<_> = of_answers.into_iter().collect();
         gaps.extend(self.gaps.iter().cloned());
         gaps.extend(self.skipped_checks());
-        let no_fault = if activity.has_unnoticed_partition() {
-            MissingEvidence::NoTrafficBlocked
-        } else {
-            MissingEvidence::NoFault
-        };
-        gaps.extend((self.expects_faults && !has_faults).then_some(no_fault));
+let lacks_faults = self.expects_faults && !has_faults;
+if lacks_faults && activity.has_unnoticed_partition() {
+gaps.push(MissingEvidence::NoTrafficBlocked);
+} else if lacks_faults {
+gaps.push(MissingEvidence::NoFault);
+}
         gaps
     }
 }

@@ -38,11 +38,10 @@ pub(super) fn has_failed(process: &Process, start: &Execution) -> bool {
     start.own_end().is_some_and(|end| is_failure(process, start, end))
 }
 
+/// Decides whether `end`, with which the execution `start` has ended by itself, fails the run at once. A *supervised*
+/// process is one that the story restarts after an exit, as systemd would.
 pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd) -> bool {
-    // A shell that wraps the program reports its signal as 128 plus the number.
-    let is_crash = CRASH_SIGNALS
-        .iter()
-        .any(|signal| [Exit::Signal(*signal), Exit::Code(128 + signal)].contains(&end.exit));
+    let is_crash = CRASH_SIGNALS.iter().any(|signal| is_by_signal(end.exit, *signal));
     match process.expectation {
         Expectation::Resident => true,
         _ if end.exit.is_success() => false,
@@ -66,10 +65,14 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
     }
 }
 
+/// Returns whether this signal has caused an exit. A shell that wraps the program reports it as 128 plus its number.
+fn is_by_signal(exit: Exit, signal: i32) -> bool {
+    exit == Exit::Signal(signal) || exit == Exit::Code(128 + signal)
+}
+
 /// Returns whether a node's program has aborted, or has ended by a failed assertion or another defect.
 fn is_defect_of_node(process: &Process, end: &ProcessEnd) -> bool {
-    process.is_of_node()
-        && (end.symptoms.is_defect || [Exit::Signal(SIGABRT), Exit::Code(128 + SIGABRT)].contains(&end.exit))
+    process.is_of_node() && (end.symptoms.is_defect || is_by_signal(end.exit, SIGABRT))
 }
 
 /// Builds the violation that reports this exit as a failure.
@@ -92,11 +95,8 @@ pub(super) fn violation(process: &Process, end: &ProcessEnd) -> Violation {
         }
         _ => String::new(),
     };
-    Violation::new(
-        "claim",
-        claim,
-        format!("{} {how} with {}{}{advice}", process.title(&process.name), end.exit, end.output),
-    )
+    let witness = format!("{} {how} with {}{}{advice}", process.title(&process.name), end.exit, end.output);
+    Violation::new("claim", claim, witness)
 }
 
 /// Returns the failures of an exit, which `violation` describes.
@@ -109,8 +109,7 @@ pub(super) fn failures(process: &Process, end: &ProcessEnd, violation: Violation
     Failure::new(Verdict::Safety, violation).split(symptoms.identities(&process.identity_role, end.exit))
 }
 
-/// Returns whether a child's end fails the run. The children of clients and tests may crash, since a test may expect
-/// just that.
+/// Returns whether a child's end fails the run. Those of clients and tests may crash, since a test may expect that.
 fn is_failure_of_child(process: &Process, record: &ChildRecord) -> bool {
     let is_crash = matches!(record.child.exit, Exit::Signal(signal) if CRASH_SIGNALS.contains(&signal));
     let is_of_test = matches!(process.subject, ProcessKind::Client | ProcessKind::Command);
@@ -124,22 +123,21 @@ fn is_defect_of_child(process: &Process, record: &ChildRecord) -> bool {
     is_defect && process.is_of_node() && !record.is_explained()
 }
 
-/// Returns the failed children of a process, except those whose status it passed on as its own, as
-/// a wrapper script does.
+/// Returns the failed children of a process, except one whose status it passed on, as a wrapper script does.
 fn children(process: &Process) -> impl Iterator<Item = &ChildRecord> {
-    process.starts.iter().flat_map(|start| {
-        let is_passed_on = start.children.last().zip(start.own_end()).is_some_and(|(last, end)| {
-            end.exit == last.child.exit
-                || matches!(last.child.exit, Exit::Signal(signal) if end.exit == Exit::Code(128 + signal))
-        });
-        &start.children[..start.children.len() - usize::from(is_passed_on)]
+    let is_passed_on = |child: Exit, own: Exit| match child {
+        Exit::Signal(signal) => is_by_signal(own, signal),
+        _ => own == child,
+    };
+    process.starts.iter().flat_map(move |start| match (start.children.split_last(), start.own_end()) {
+        (Some((last, earlier)), Some(end)) if is_passed_on(last.child.exit, end.exit) => earlier,
+        _ => &start.children[..],
     })
 }
 
 /// Returns a failure for each crashed descendant of a node's program, such as a worker under a supervisor.
 pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Failure> {
-    children(process).filter_map(|record| {
-        is_failure_of_child(process, record).then_some(())?;
+    children(process).filter(|record| is_failure_of_child(process, record)).filter_map(|record| {
         let ChildExit { name, exit, origin, .. } = record.child.clone();
         let witness = format!(
             "the process `{name}` of {} ended with {exit}{}\nit crashed at {}, and the run continued",
@@ -149,11 +147,8 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
         );
         let violation = Violation::new("claim", format!("no process of {} crashes", process.role), witness);
         // Strip the version from a name such as `python3.12`, so that the signature does not depend on it.
-        let role = format!(
-            "{}/{}",
-            process.identity_role,
-            name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.')
-        );
+        let program = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+        let role = format!("{}/{program}", process.identity_role);
         let identity = match exit {
             Exit::Signal(signal) => FailureSignature::Signal { role, signal, origin },
             Exit::Code(code) => FailureSignature::Exit { role, code, origin },
@@ -176,19 +171,13 @@ pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = Tole
         let ChildExit { name, exit, origin, .. } = &record.child;
         let advice = if is_defect_of_child(process, record) { HIDDEN_BY_RESTART } else { "" };
         let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
-        let title = process.title(&process.role);
-        (!is_routine).then(|| ToleratedExit {
-            text: format!(
-                "the process `{name}` of {title} ended with {exit}{}{advice}",
-                quoted(origin.message.as_deref())
-            ),
-            is_explained: record.is_explained(),
-        })
+        let (title, message) = (process.title(&process.role), quoted(origin.message.as_deref()));
+        let text = format!("the process `{name}` of {title} ended with {exit}{message}{advice}");
+        (!is_routine).then_some(ToleratedExit { text, is_explained: record.is_explained() })
     })
 }
 
-/// Returns the end of a description that quotes a program. Values are left out, so that equal ends
-/// are counted together.
+/// Quotes a program at the end of a description. Values are left out, so that equal ends are counted together.
 pub(super) fn quoted(message: Option<&str>) -> String {
     message.map(|message| format!(": {}", without_values(message))).unwrap_or_default()
 }
@@ -209,31 +198,22 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit
             return (process.subject == ProcessKind::Client)
                 .then_some(ToleratedExit { text, is_explained: true });
         }
-        let reason = match start.prior_fault {
-            _ if is_failure(process, start, end) => return None,
-            _ if end.exit.is_success() && !process.may_be_server() => return None,
-            Some(PriorFault::Damage) => "after a fault had destroyed its data",
-            Some(PriorFault::DiskError) => "after an injected disk error",
-            Some(PriorFault::Removal) => "while it was being removed",
+        if is_failure(process, start, end) || end.exit.is_success() && !process.may_be_server() {
+            return None;
+        }
+        let explanation = start.prior_fault.and_then(PriorFault::explanation);
+        let reason = explanation.unwrap_or(match process.expectation {
             _ if end.is_supervised => "and was restarted",
-            Some(PriorFault::Command) => "after one of the story's commands",
-            None if matches!(process.expectation, Expectation::Unknown | Expectation::Service) => {
-                "and was taken for a job"
-            }
-            None if process.may_be_server() => "by itself",
-            None => "and was run again",
-        };
-        let message = quoted(end.symptoms.origin.message.as_deref());
-        let is_explained = matches!(
-            start.prior_fault,
-            Some(PriorFault::Damage | PriorFault::DiskError | PriorFault::Removal)
-        );
+            _ if start.prior_fault == Some(PriorFault::Command) => "after one of the story's commands",
+            Expectation::Unknown | Expectation::Service => "and was taken for a job",
+            _ if process.may_be_server() => "by itself",
+            _ => "and was run again",
+        });
+        let (message, is_explained) = (quoted(end.symptoms.origin.message.as_deref()), explanation.is_some());
         let is_hidden = end.is_supervised && !is_explained && is_defect_of_node(process, end);
         let advice = if is_hidden { HIDDEN_BY_RESTART } else { "" };
-        Some(ToleratedExit {
-            text: format!("{title} ended with {} {reason}{message}{advice}", end.exit),
-            is_explained,
-        })
+        let text = format!("{title} ended with {} {reason}{message}{advice}", end.exit);
+        Some(ToleratedExit { text, is_explained })
     })
 }
 

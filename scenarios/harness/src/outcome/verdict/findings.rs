@@ -21,20 +21,18 @@ pub(crate) fn failure_of(finding: &Finding) -> Failure {
     let (head, detail) = message.split_once(": ").unwrap_or((message, message));
     let is_panic = finding.kind == FindingKind::Panic;
     let (text, place) = if is_panic { split_place(message) } else { (head, None) };
-    let claim = claim.map_or_else(|| first_line(text), str::to_owned);
+    let claim = claim.unwrap_or(text.lines().next().unwrap_or_default());
     // Leave out the head of the message if it is already the claim.
     let witness = if is_panic || claim != head { message } else { detail };
-    let caller = if finding.kind == FindingKind::Refused {
-        finding.backtrace.as_deref().and_then(super::caller::caller)
-    } else {
-        None
-    };
-    let witness =
-        caller.map_or_else(|| witness.to_owned(), |caller| format!("{witness} (called by {caller})"));
     let mut violation = Violation::new(oracle, claim, witness);
+    if finding.kind == FindingKind::Refused
+        && let Some(caller) = finding.backtrace.as_deref().and_then(super::caller::caller)
+    {
+        violation.witness += &format!(" (called by {caller})");
+    }
     violation.node = finding.node.clone();
-    violation.place = place.map(str::to_owned);
-    Failure::new(verdict, violation)
+violation.place = place.map(str::to_owned);
+Failure::new(verdict, violation)
 }
 
 /// Splits the message of a panic, `text (src/main.rs:3:5)`, into text and place.
@@ -45,8 +43,4 @@ fn split_place(message: &str) -> (&str, Option<&str>) {
         place.matches(':').count() >= 2 && numbers.all(|number| number.parse::<u32>().is_ok())
     };
     split.filter(is_place).map_or((message, None), |(text, place)| (text, Some(place)))
-}
-
-fn first_line(text: &str) -> String {
-    text.lines().next().unwrap_or_default().to_owned()
 }

@@ -1,8 +1,7 @@
 //! Turns the record of a run into its verdict.
 //!
-//! Front ends only record what they expect of each process and what happened, as [`Evidence`].
-//! [`conclude`] is the only function that lets a run pass, and it does so only if no check has
-//! failed and no required evidence is missing.
+//! Front ends only record what they expect of each process and what happened, as [`Evidence`]. [`conclude`] is the only
+//! function that lets a run pass. A *gap* is one piece of [`MissingEvidence`], such as "no read was answered".
 
 mod answers;
 mod caller;
@@ -49,8 +48,7 @@ pub(crate) struct RunRecord {
     /// The failed assertions, exits and checks, in the order in which they were found.
     pub(crate) failures: Vec<Failure>,
     pub(crate) rules: RunOptions,
-    /// The reason given by the story, if it declared that the faults exceeded what its protocol
-    /// tolerates.
+    /// The story's reason, if it has declared that the faults exceeded what its protocol tolerates.
     pub(crate) inconclusive: Option<String>,
 }
 
@@ -63,59 +61,83 @@ pub(crate) struct Conclusion {
     pub(crate) tested: Tested,
 }
 
+/// Decides the verdict: collects the failures and gaps, and then takes the first of these cases that applies.
+///
+/// | case | verdict |
+/// | --- | --- |
+/// | the story has declared itself `inconclusive`, and nothing is unsafe or broken | `Excused`, which is no failure |
+/// | there are failures, or `Suspicious` gaps, which become `Undecided` failures | that of the worst failure |
+/// | the worst gap is `Untested`: a check had nothing to examine | `Undecided` |
+/// | the worst gap is `Unchallenged`: the checks ran, but no fault put them to the test | `Holds` |
+/// | there is no gap | `Holds` |
+///
+/// The third and fourth case count in `tested.nothing`. A campaign does not pass if most of its runs do.
 pub(crate) fn conclude(record: RunRecord) -> Conclusion {
-    let RunRecord { extent, evidence, activity, mut failures, rules, inconclusive } = record;
+    let RunRecord { extent, evidence, activity, mut failures, rules: options, inconclusive } = record;
     let mut tested = Tested::of(&activity);
     evidence.summarize(&mut tested);
-    let mut gaps = Vec::new();
-    let mut is_down = false;
-    if let Some(role) = recovery::role_lost_to_damage(&evidence) {
-        // A system cannot make progress without its data, so liveness violations are dropped. Wrong answers
-        // still count.
-        let before = failures.len();
-        failures.retain(|failure| failure.verdict != Verdict::Liveness);
-        if failures.len() < before || extent == RunExtent::Complete {
-            gaps.push(MissingEvidence::LostToDamage { role: role.to_owned() });
-        }
-    } else if extent == RunExtent::Complete {
-        recovery::check(&evidence, &mut failures, &mut gaps);
-        is_down = has_failed_node(&evidence);
-    }
-    failures.extend(evidence.processes.iter().flat_map(exits::crashes_of_children));
-    evidence.sanitizers.check(&mut failures);
-    evidence.rust.check(extent, &activity, &mut failures, &mut gaps, &mut tested);
-    match extent {
-        // A failure that leaves a program down explains the evidence that is missing afterwards.
-        RunExtent::Complete if is_down || evidence.rust.is_down() => gaps = evidence.gaps_of_early_end(),
-        RunExtent::Complete => gaps.extend(evidence.gaps(&activity)),
-        RunExtent::Aborted => gaps.extend(evidence.gaps_of_early_end()),
-        RunExtent::CutOff => {}
-    }
-
+    let gaps = check_end_of_run(extent, &evidence, &activity, &mut failures, &mut tested);
     if inconclusive.is_some() {
-        // Verdicts are ordered by severity, so only `Safety` and `Broken` remain.
-        failures.retain(|failure| failure.verdict > Verdict::Liveness);
+        failures.retain(|failure| matches!(failure.verdict, Verdict::Safety | Verdict::Broken));
         if failures.is_empty() {
             return Conclusion { verdict: Verdict::Excused, failures, gaps, inconclusive, tested };
         }
     }
-    // A gap that suggests a broken system is always reported. Any other counts only if nothing has failed.
     let suspicious = gaps.iter().filter(|gap| gap.weight() == Severity::Suspicious);
     failures.extend(suspicious.map(|gap| failure_of_gap(gap, &evidence)));
-    if let Some(gap) = MissingEvidence::worst(&gaps)
-        && failures.is_empty()
+    if failures.is_empty()
+        && let Some(gap) = MissingEvidence::worst(&gaps)
     {
         tested.nothing.insert(gap.summary(), 1);
-        failures.extend((gap.weight() == Severity::Untested).then(|| failure_of_gap(gap, &evidence)));
+        if gap.weight() == Severity::Untested {
+            failures.push(failure_of_gap(gap, &evidence));
+        }
     }
-    // Equally severe failures keep their order, since the first often causes the later ones.
-    failures.sort_by_cached_key(|failure| (rules.knows(failure), Reverse(failure.verdict)));
+    // Known failures go last. Verdicts are ordered from `Holds` up to `Broken`. Equally severe failures keep their
+    // order, since the first often causes the later ones.
+    failures.sort_by_cached_key(|failure| (options.knows(failure), Reverse(failure.verdict)));
     let mut keys = BTreeSet::new();
     failures.retain(|failure| keys.insert(failure.identity.key()));
     let verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(Verdict::Holds);
     Conclusion { verdict, failures, gaps, inconclusive: None, tested }
 }
 
+/// Adds the failures that only the end of a run shows, such as a server that stays down, and returns the gaps.
+fn check_end_of_run(
+    extent: RunExtent,
+    evidence: &Evidence,
+    activity: &Activity,
+    failures: &mut Vec<Failure>,
+    tested: &mut Tested,
+) -> Vec<MissingEvidence> {
+    let (mut gaps, mut is_node_down) = (Vec::new(), false);
+    if let Some(group) = recovery::group_without_quorum_by_data_loss(evidence) {
+        // A system cannot make progress without its data, but its wrong answers still count.
+        let before = failures.len();
+        failures.retain(|failure| failure.verdict != Verdict::Liveness);
+        if failures.len() < before || extent == RunExtent::Complete {
+            gaps.push(MissingEvidence::LostToDamage { role: group.to_owned() });
+        }
+    } else if extent == RunExtent::Complete {
+        recovery::check(evidence, failures, &mut gaps);
+        is_node_down = has_failed_node(evidence);
+    }
+    failures.extend(evidence.processes.iter().flat_map(exits::crashes_of_children));
+    evidence.sanitizers.check(failures);
+    // The nodes and histories of a story in Rust have a record of their own, which is empty for other front ends.
+    let rust_story = &evidence.rust;
+    rust_story.check(extent, activity, failures, &mut gaps, tested);
+    match extent {
+        // A failure that leaves a program down explains the gaps so far, so the run counts as one that has ended early.
+        RunExtent::Complete if is_node_down || rust_story.is_down() => return evidence.gaps_of_early_end(),
+        RunExtent::Complete => gaps.extend(evidence.gaps(activity)),
+        RunExtent::Aborted => gaps.extend(evidence.gaps_of_early_end()),
+        RunExtent::CutOff => {}
+    }
+    gaps
+}
+
+/// Returns the `Undecided` failure that reports a gap of any severity. `UNTESTED` is the name of its check.
 pub(crate) fn failure_of_gap(gap: &MissingEvidence, evidence: &Evidence) -> Failure {
     let text = gap.text();
     let answers = match &evidence.outage_error {
@@ -128,13 +150,13 @@ pub(crate) fn failure_of_gap(gap: &MissingEvidence, evidence: &Evidence) -> Fail
     };
     let witness = format!("{}{}\n{}{}", text.what, printable(&answers), text.advice, evidence.last_output);
     let failure = Failure::new(Verdict::Undecided, Violation::new(UNTESTED, text.claim, witness));
-    match gap.stuck_role() {
-        Some(role) if matches!(gap, MissingEvidence::MoreErrors { .. }) => {
-            failure.stuck(role, evidence.outage_error.as_deref().map(excerpt))
-        }
-        Some(role) => failure.stuck(role, None),
-        None => failure,
-    }
+    let Some(role) = gap.stuck_role() else { return failure };
+    // Only the signature of a rise in errors includes the error.
+    let error = match gap {
+        MissingEvidence::MoreErrors { .. } => evidence.outage_error.as_deref().map(excerpt),
+        _ => None,
+    };
+    failure.stuck(role, error)
 }
 
 /// Returns whether a campaign is undecided because most of its runs tested nothing.
@@ -147,8 +169,7 @@ pub fn is_mostly_untested(runs: u64, untested: u64) -> bool {
 pub(crate) enum RunExtent {
     /// The story has returned.
     Complete,
-    /// The run was stopped early on purpose, for example by `shrink`. Only the part that ran is
-    /// checked.
+    /// The run was stopped early on purpose, for example by `shrink`. Only the part that ran is checked.
     CutOff,
     /// The run ended before the story returned, for example because of a failure.
     Aborted,

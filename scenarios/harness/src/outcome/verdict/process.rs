@@ -58,6 +58,18 @@ pub enum PriorFault {
     Removal,
 }
 
+impl PriorFault {
+    /// Returns the words with which a report explains an exit by this fault. A command is no certain explanation.
+    pub(super) fn explanation(self) -> Option<&'static str> {
+        match self {
+            Self::Damage => Some("after a fault had destroyed its data"),
+            Self::DiskError => Some("after an injected disk error"),
+            Self::Removal => Some("while it was being removed"),
+            Self::Command => None,
+        }
+    }
+}
+
 /// How one execution of a process ended.
 #[derive(Clone, Debug)]
 pub struct ProcessEnd {
@@ -88,8 +100,7 @@ impl ProcessEnd {
         }
     }
 
-    /// Returns whether the simulator caused this exit: a fault killed the process, or the process
-    /// shut down cleanly on a stop signal.
+    /// Returns whether the simulator caused this exit: by a fault, or by a stop signal that the process obeyed cleanly.
     pub fn is_injected(&self) -> bool {
         // Shells and the JVM report a signal as 128 plus its number.
         let is_proper =
@@ -217,21 +228,26 @@ impl Process {
         self.starts.last()?.end.as_ref()
     }
 
-    /// Returns the error with which the process last ended by itself, as version 0.2.2 found it.
+    /// Returns the error message and stack with which the process last ended by itself.
+    fn last_error(&self) -> Option<&ErrorOrigin> {
+        Some(&self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin)
+    }
+
+    /// Returns the message of `last_error` as version 0.2.2 found it. Users' files may have ids that depend on it.
     pub(crate) fn last_exit_message(&self) -> Option<String> {
-        let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
+        let origin = self.last_error()?;
         origin.superseded.as_deref().unwrap_or(origin).message.clone()
     }
 
     /// Returns the error that supersedes `last_exit_message`, if there is one.
     pub(crate) fn last_exit_cause(&self) -> Option<StallCause> {
-        let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
-        let error = origin.message.clone().or_else(|| origin.last_line.clone());
-        Some(StallCause { error: error.filter(|_| origin.superseded.is_some())?, operation: None })
+        let origin = self.last_error().filter(|origin| origin.superseded.is_some())?;
+        let error = origin.message.clone().or_else(|| origin.last_line.clone())?;
+Some(StallCause { error, operation: None })
     }
 
     pub(crate) fn last_exit_line(&self) -> Option<String> {
-        self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin.last_line.clone()
+        self.last_error()?.last_line.clone()
     }
 
     pub(super) fn has_succeeded(&self) -> bool {

@@ -1,29 +1,27 @@
 //! Decides whether the servers are up and the jobs have finished at the end of a run.
 //!
-//! A process fails the run only if it violates an expectation that the story declared. If it merely
-//! looks like a server that has died, the run is undecided.
+//! A process fails the run only if it violates an expectation that the story declared. If it merely looks like a server
+//! that has died, that is missing evidence (a *gap*), and the run is undecided. `problem` decides for each process.
 
 use std::time::Duration;
 
-use super::exits::{self, failures, is_failure, violation};
+use super::exits;
 use super::process::Execution;
-use super::{Evidence, Expectation, MissingEvidence, PriorFault, Process, ProcessKind};
+use super::{Evidence, Expectation, MissingEvidence, PriorFault, Process, ProcessEnd, ProcessKind};
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::span;
 
 /// The uptime after which a process counts as having started successfully, even if it fails later.
 const STAYED_UP: Duration = Duration::from_secs(5);
 
-/// If a fault stops a process with less uptime than this, that execution is not taken as evidence
-/// that the process can stay up.
+/// The least uptime with which an execution that a fault has stopped shows that the process can stay up.
 const BARELY_STARTED: Duration = Duration::from_millis(100);
 
 /// The lower and upper bounds on how long a process must run to count as out of a crash loop.
 const MIN_STABLE_UPTIME: Duration = Duration::from_secs(1);
 const MAX_STABLE_UPTIME: Duration = Duration::from_secs(30);
 
-/// If a server exits with 0 at most this long before its clients finish, they are assumed to have
-/// shut it down.
+/// If a server exits with 0 at most this long before its clients finish, they are assumed to have shut it down.
 const SHUTDOWN_WINDOW: Duration = Duration::from_secs(2);
 
 /// The uptime after which a [companion](Expectation::Companion) counts as a server.
@@ -43,7 +41,7 @@ pub(super) fn check(evidence: &Evidence, failures: &mut Vec<Failure>, gaps: &mut
             ProcessProblem::Gap(gap) => gaps.push(gap),
         }
     }
-    gaps.extend(no_server(evidence));
+    gaps.extend(no_server_stayed_up(evidence));
 }
 
 /// Returns whether some node has a problem from which it may recover with more time.
@@ -52,7 +50,7 @@ pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
         // The process still runs, or will be started again.
         let is_alive = process.expectation == Expectation::Companion
             || process.last_end().is_none_or(|end| end.is_supervised);
-        is_alive && quiet_exit(evidence, process).is_none() && problem(evidence, process).is_some()
+        is_alive && server_quit(evidence, process).is_none() && problem(evidence, process).is_some()
     })
 }
 
@@ -65,36 +63,32 @@ pub(crate) fn has_failed_node(evidence: &Evidence) -> bool {
 /// Returns whether a node's program has ended with an error, and has not stayed up since.
 pub(crate) fn keeps_failing(process: &Process) -> bool {
     process.subject != ProcessKind::Client
-        && unsettled_start(process).and_then(Execution::own_end).is_some_and(|end| !end.exit.is_success())
+        && unrecovered_start(process).and_then(Execution::own_end).is_some_and(|end| !end.exit.is_success())
 }
 
-/// Returns the name of a group of replicas in which at least half the nodes are down because faults
-/// destroyed their data, if there is such a group.
-pub(super) fn role_lost_to_damage(evidence: &Evidence) -> Option<&str> {
-    let is_lost = |node: &Process| is_down_by_damage(evidence, node);
+/// Finds a group of replicas in which at least half the nodes are down because faults destroyed their data.
+pub(super) fn group_without_quorum_by_data_loss(evidence: &Evidence) -> Option<&str> {
+    let is_lost = |process: &Process| is_down_by_damage(evidence, process);
+    let lacks_quorum = |process: &&Process| {
+        let lost = replicas(evidence, process).filter(|replica| is_lost(replica)).count();
+        2 * lost >= replicas(evidence, process).count()
+    };
     let mut lost = evidence.processes.iter().filter(|process| process.may_be_server() && is_lost(process));
-    let process = lost.find(|process| {
-        2 * replicas(evidence, process).filter(|node| is_lost(node)).count()
-            >= replicas(evidence, process).count()
-    })?;
-    Some(&process.role)
+    Some(&lost.find(lacks_quorum)?.role)
 }
 
 fn replicas<'a>(evidence: &'a Evidence, process: &'a Process) -> impl Iterator<Item = &'a Process> {
-    evidence
-        .processes
-        .iter()
-        .filter(|other| other.role == process.role && other.subject == process.subject && !other.is_unused())
+    let is_alike = |other: &&Process| other.role == process.role && other.subject == process.subject;
+    evidence.processes.iter().filter(is_alike).filter(|other| !other.is_unused())
 }
 
-/// Returns whether this process's node is down because its program or setup command exited after a
-/// fault had damaged its data.
+/// Returns whether the program or setup command of this process's node has exited after a fault damaged its data.
 fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
     // The exit of a `started` command says nothing about the other processes of its node.
     let is_relevant =
         |other: &&Process| other.subject != ProcessKind::Started || process.subject == ProcessKind::Started;
     evidence.processes.iter().filter(|other| other.name == process.name).filter(is_relevant).any(|other| {
-        unsettled_start(other).is_some_and(|start| {
+        unrecovered_start(other).is_some_and(|start| {
             let has_failed = start.own_end().is_some_and(|end| !end.exit.is_success());
             start.prior_fault == Some(PriorFault::Damage)
                 && (has_failed || other.expectation == Expectation::Server)
@@ -102,9 +96,8 @@ fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
     })
 }
 
-/// Returns the latest execution that exited by itself, or `None` if there is none or the process
-/// has since recovered by staying up long enough.
-fn unsettled_start(process: &Process) -> Option<&Execution> {
+/// Returns the latest execution that exited by itself, unless the process has since stayed up long enough.
+fn unrecovered_start(process: &Process) -> Option<&Execution> {
     let index = process.starts.iter().rposition(|start| start.own_end().is_some())?;
     let start = &process.starts[index];
     // If a fault caused the exit, require only the minimum uptime afterwards, since the failed
@@ -120,29 +113,30 @@ fn stable_uptime(failed: &Execution) -> Duration {
     (2 * failed.lasted + MIN_STABLE_UPTIME).min(MAX_STABLE_UPTIME)
 }
 
+/// Returns what is wrong with a process at the end. A job must have succeeded. A server must not have quit, must not
+/// keep crashing, and must look alive.
 fn problem(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
     match process.expectation {
         Expectation::Workload => None,
         _ if process.is_unused() => None,
         // An exit that fails the run has already been reported, so do not add a second failure.
-        _ if unsettled_start(process).is_some_and(|start| exits::has_failed(process, start)) => None,
+        _ if unrecovered_start(process).is_some_and(|start| exits::has_failed(process, start)) => None,
         _ if process.subject != ProcessKind::Client && is_down_by_damage(evidence, process) => None,
         Expectation::Job | Expectation::Prerequisite => unfinished_job(evidence, process),
         Expectation::Companion => failed_companion(process),
-        _ => quiet_exit(evidence, process)
+        _ => server_quit(evidence, process)
             .or_else(|| crash_loop(process))
             .or_else(|| seems_down(evidence, process).map(ProcessProblem::Gap)),
     }
 }
 
+/// Returns a liveness failure, whose signature has the role of the process and its last error.
 fn stalled(process: &Process, claim: String, witness: String) -> ProcessProblem {
-    let failure = Failure::new(Verdict::Liveness, Violation::new("claim", claim, witness));
-    ProcessProblem::Failure(vec![
-        failure
-            .stuck(&process.identity_role, process.last_exit_message())
-            .after_line(process.last_exit_line())
-            .caused_by(process.last_exit_cause()),
-    ])
+    let failure = Failure::new(Verdict::Liveness, Violation::new("claim", claim, witness))
+        .stuck(&process.identity_role, process.last_exit_message())
+        .after_line(process.last_exit_line())
+        .caused_by(process.last_exit_cause());
+    ProcessProblem::Failure(vec![failure])
 }
 
 fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
@@ -181,14 +175,14 @@ fn was_shut_down(evidence: &Evidence, start: &Execution) -> bool {
 }
 
 /// Reports a failure if a server exited with 0 unprompted. In production it would stay down.
-fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
+fn server_quit(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
+    if process.expectation != Expectation::Server {
+        return None;
+    }
     let is_unexplained = |start: &&Execution| {
         start.prior_fault.is_none() && !exits::has_failed(process, start) && !was_shut_down(evidence, start)
     };
     let mut ends = process.starts.iter().filter(is_unexplained).filter_map(Execution::own_end);
-    if process.expectation != Expectation::Server {
-        return None;
-    }
     let end = ends.find(|end| !end.is_supervised)?;
     let advice = "a node that has been ready is a server; if it is meant to finish, give it `job = true`";
     let witness = format!("{} ended by itself with {}\n{advice}{}", process.name, end.exit, end.output);
@@ -196,16 +190,14 @@ fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> 
 }
 
 fn crash_loop(process: &Process) -> Option<ProcessProblem> {
-    let start = unsettled_start(process)?;
+    let start = unrecovered_start(process)?;
     let end = start.own_end().filter(|end| !end.exit.is_success())?;
     let name = process.title(&process.name);
     let has_worked =
         |other: &Execution| other.was_ready || other.lasted >= STAYED_UP.min(stable_uptime(start));
     if !process.starts.iter().any(has_worked) {
-        return Some(ProcessProblem::Gap(MissingEvidence::NeverStayedUp {
-            name,
-            exit: end.exit.to_string(),
-        }));
+        let exit = end.exit.to_string();
+        return Some(ProcessProblem::Gap(MissingEvidence::NeverStayedUp { name, exit }));
     }
     let witness = format!(
         "{name} keeps failing\n{} of its {} starts ended by themselves, the latest after {} with {}{}",
@@ -225,7 +217,7 @@ fn may_be_removed(evidence: &Evidence, process: &Process) -> bool {
     if peers.len() == 1 {
         peers = evidence.processes.iter().filter(|process| process.may_be_server()).collect();
     }
-    let gone = peers.iter().filter(|peer| unsettled_start(peer).is_some()).count();
+    let gone = peers.iter().filter(|peer| unrecovered_start(peer).is_some()).count();
     let commands: u64 =
         evidence.actions.values().map(|counts| counts.ok + counts.failed + counts.unknown).sum();
     gone < peers.len() && (2 * gone <= peers.len() || gone as u64 <= commands)
@@ -234,30 +226,17 @@ fn may_be_removed(evidence: &Evidence, process: &Process) -> bool {
 /// Checks whether a process that looks like a server is not running or has stopped listening.
 fn seems_down(evidence: &Evidence, process: &Process) -> Option<MissingEvidence> {
     let name = process.name.clone();
-    let Some(last) = process.starts.last().filter(|start| start.end.is_none() || start.own_end().is_some())
-    else {
+    let is_down_by_fault = |start: &Execution| start.end.as_ref().is_some_and(ProcessEnd::is_injected);
+    let Some(last) = process.starts.last().filter(|start| !is_down_by_fault(start)) else {
         return Some(MissingEvidence::NotRunning { name });
     };
-    let has_listened = process.starts.iter().any(|start| start.has_listened);
-    if let Some(start) = unsettled_start(process)
-        .filter(|start| start.prior_fault != Some(PriorFault::Command) || !may_be_removed(evidence, process))
+    if let Some(start) = unrecovered_start(process)
+        && !(start.prior_fault == Some(PriorFault::Command) && may_be_removed(evidence, process))
     {
-        let end = start.own_end()?;
-        let own = process.starts.iter().filter(|start| start.own_end().is_some());
-        let longest = own.max_by_key(|start| start.lasted)?;
-        // A crash loop is likely if the process was stable until a fault stopped it, and every start
-        // since then has been much shorter.
-        let mut earlier = process.starts.iter().take_while(|other| other.own_end().is_none());
-        let ran_longer = earlier.any(|other| other.lasted >= stable_uptime(longest));
-        let is_suspicious = match process.expectation {
-            _ if end.is_supervised => ran_longer,
-            Expectation::Server => !was_shut_down(evidence, start),
-            Expectation::Starting => true,
-            _ if has_listened => !was_shut_down(evidence, start),
-            expectation => expectation == Expectation::Service && ran_longer,
-        };
-        return is_suspicious.then_some(MissingEvidence::SeemsToHaveQuit { name });
+        return is_suspicious_exit(evidence, process, start)
+            .then_some(MissingEvidence::SeemsToHaveQuit { name });
     }
+    let has_listened = process.starts.iter().any(|start| start.has_listened);
     // In some systems only the leader listens, so one replica is enough unless all used to listen.
     let did_all_listen = process.starts.iter().any(|start| start.has_listened && start.had_listening_peers);
     let is_served = last.has_listened
@@ -269,36 +248,47 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<MissingEvidence>
     (has_listened && !is_served && !is_excepted).then_some(MissingEvidence::StoppedListening { name })
 }
 
-/// Detects a run in which every possible server exited soon after starting, as happens when a
-/// program daemonises or has a wrong command line.
-fn no_server(evidence: &Evidence) -> Option<MissingEvidence> {
-    let has_stayed = |process: &Process| {
-        let ends_by_itself = process.starts.iter().any(|start| start.own_end().is_some());
-        let is_evidence = |start: &Execution| {
-            let was_interrupted = start.end.as_ref().is_some_and(|end| end.is_injected());
-            start.lasted
-                >= if was_interrupted { BARELY_STARTED } else { STAYED_UP.min(evidence.ended_at / 2) }
-                || was_shut_down(evidence, start)
-        };
-        !ends_by_itself || unsettled_start(process).is_none() || process.starts.iter().any(is_evidence)
+/// Returns whether the exit that has ended `start` looks like that of a server, rather than that of a job.
+fn is_suspicious_exit(evidence: &Evidence, process: &Process, start: &Execution) -> bool {
+    let exited = process.starts.iter().filter(|other| other.own_end().is_some());
+    let longest = exited.max_by_key(|other| other.lasted).unwrap_or(start);
+    // A crash loop is likely if the process was stable until a fault, and every later start was much shorter.
+    let mut earlier = process.starts.iter().take_while(|other| other.own_end().is_none());
+    let ran_longer = earlier.any(|other| other.lasted >= stable_uptime(longest));
+    match process.expectation {
+        _ if start.own_end().is_some_and(|end| end.is_supervised) => ran_longer,
+        Expectation::Starting => true,
+        Expectation::Server => !was_shut_down(evidence, start),
+        _ if process.starts.iter().any(|other| other.has_listened) => !was_shut_down(evidence, start),
+        expectation => expectation == Expectation::Service && ran_longer,
+    }
+}
+
+/// Detects that every possible server exited soon after its start, as one does that daemonises or has wrong options.
+fn no_server_stayed_up(evidence: &Evidence) -> Option<MissingEvidence> {
+    let has_run_long = |start: &Execution| {
+        let was_interrupted = start.end.as_ref().is_some_and(ProcessEnd::is_injected);
+        let needed = if was_interrupted { BARELY_STARTED } else { STAYED_UP.min(evidence.ended_at / 2) };
+        start.lasted >= needed || was_shut_down(evidence, start)
     };
+    let has_stayed =
+        |process: &Process| unrecovered_start(process).is_none() || process.starts.iter().any(has_run_long);
     let mut servers =
         evidence.processes.iter().filter(|process| process.may_be_server() && !process.is_unused());
     let first = servers.clone().next()?;
     if servers.any(has_stayed) {
         return None;
     }
-    Some(MissingEvidence::NeverStayedUp {
-        name: first.name.clone(),
-        exit: unsettled_start(first)?.own_end()?.exit.to_string(),
-    })
+    let exit = unrecovered_start(first)?.own_end()?.exit.to_string();
+    Some(MissingEvidence::NeverStayedUp { name: first.name.clone(), exit })
 }
 
 /// Returns the failures of the latest exit of a process, if it fails the run regardless of what happens later.
 pub(crate) fn failures_of_last_exit(evidence: &Evidence, process: &Process) -> Option<Vec<Failure>> {
     let start = process.starts.last()?;
     // Ignore a failed client if faults destroyed its servers' data. Such a run is undecided.
-    let lacks_servers = || process.subject == ProcessKind::Client && role_lost_to_damage(evidence).is_some();
-    let end = start.own_end().filter(|end| is_failure(process, start, end) && !lacks_servers())?;
-    Some(failures(process, end, violation(process, end)))
+    let lacks_servers =
+        || process.subject == ProcessKind::Client && group_without_quorum_by_data_loss(evidence).is_some();
+    let end = start.own_end().filter(|end| exits::is_failure(process, start, end) && !lacks_servers())?;
+    Some(exits::failures(process, end, exits::violation(process, end)))
 }

@@ -17,8 +17,7 @@ use crate::outcome::{Failure, Tested, Verdict, Violation, ViolationKind};
 /// A program that fails within this time of starting is reported as having failed to start.
 const STARTUP: Duration = Duration::from_secs(1);
 
-/// Client failures that last this long after the storm count as an outage. With shorter failures,
-/// the clients may just have given up too early.
+/// Clients that fail for this long after the storm show an outage. Otherwise they may have given up too early.
 const LASTING_OUTAGE: Duration = Duration::from_secs(10);
 
 /// The maximum number of characters quoted from a program's error message.
@@ -27,7 +26,7 @@ const MAX_MESSAGE: usize = 200;
 /// What a Rust story has recorded. It is empty for the other front ends.
 #[derive(Debug, Default)]
 pub(crate) struct RustStory {
-    /// Whether the story has edition 2.
+    /// Whether the story has edition 2 or later.
     pub(crate) is_strict: bool,
     pub(crate) nodes: Vec<NodeRecord>,
     /// The panics that the programs caught, except those allowed by `Story::supervised_panics`.
@@ -111,23 +110,14 @@ impl NodeRecord {
     }
 
     /// Describes each unsuccessful exit that was tolerated, with the reason.
-    fn excused_exits(&self) -> impl Iterator<Item = String> {
+    fn tolerated_exits(&self) -> impl Iterator<Item = String> {
         self.process.starts.iter().filter_map(|start| {
-            let is_excused =
+            let is_tolerated =
                 |end: &&ProcessEnd| !end.exit.is_success() && !exits::is_failure(&self.process, start, end);
-            let end = start.own_end().filter(is_excused)?;
-            let reason = match start.prior_fault {
-                Some(PriorFault::Damage) => "after a fault had destroyed its data",
-                Some(PriorFault::DiskError) => "after an injected disk error",
-                Some(PriorFault::Removal) => "while it was being removed",
-                _ => "as the story allows",
-            };
-            Some(format!(
-                "{} ended with {} {reason}{}",
-                self.process.name,
-                end.exit,
-                exits::quoted(end.symptoms.origin.message.as_deref())
-            ))
+            let end = start.own_end().filter(is_tolerated)?;
+            let reason = start.prior_fault.and_then(PriorFault::explanation).unwrap_or("as the story allows");
+            let message = exits::quoted(end.symptoms.origin.message.as_deref());
+            Some(format!("{} ended with {} {reason}{message}", self.process.name, end.exit))
         })
     }
 
@@ -145,8 +135,7 @@ impl NodeRecord {
 }
 
 impl RustStory {
-    /// Checks the story's programs and histories. Adds violations to `failures`, missing evidence
-    /// to `gaps` and warnings to `tested`.
+    /// Checks the story's programs and histories. Missing evidence goes to `gaps`, and warnings go to `tested`.
     pub(super) fn check(
         &self,
         extent: RunExtent,
@@ -155,7 +144,7 @@ impl RustStory {
         gaps: &mut Vec<MissingEvidence>,
         tested: &mut Tested,
     ) {
-        for exit in self.nodes.iter().flat_map(NodeRecord::excused_exits) {
+        for exit in self.nodes.iter().flat_map(NodeRecord::tolerated_exits) {
             *tested.exits.entry(exit).or_default() += 1;
         }
         let mut warnings = Vec::new();
@@ -164,27 +153,24 @@ impl RustStory {
                 // Drop the liveness violations, because the other nodes were waiting for the program that is down.
                 failures.retain(|failure| failure.verdict != Verdict::Liveness);
             }
-            // List a failed exit first: the run continued after the exit, so the exit may have
-            // caused the other failures.
-            failures.splice(0..0, self.failed_exits().into_iter().chain(self.quiet_exit()));
+            // A failed exit comes first, since it may have caused the other failures.
+            failures.splice(0..0, self.failed_exits().into_iter().chain(self.failure_of_quit()));
         } else {
             warnings.extend(self.tolerated_failures());
         }
         if extent == RunExtent::Complete {
-            gaps.extend(self.untested());
-            warnings.extend(self.nodes.iter().filter_map(|node| self.unfinished(node)));
+            gaps.extend(self.gap_of_any_edition());
+            warnings.extend(self.nodes.iter().filter_map(|node| self.warning_of_unfinished(node)));
             if self.is_strict {
-                gaps.extend(self.lacking(activity).into_iter().chain(self.not_recovered()));
+                gaps.extend(self.gap_of_edition_2(activity).into_iter().chain(self.not_recovered()));
                 gaps.extend(self.unobserved_faults(activity));
-                let stuck = self.servers().filter(|server| server.is_stuck_in_restart());
-                warnings.extend(
-                    stuck.map(|node| format!("{} has not listened since its restart", node.process.name)),
-                );
-            } else if gaps.is_empty() {
-                let warn = |gap: MissingEvidence| {
-                    format!("{}; with `edition = 2` such a run tests nothing", gap.text().what)
-                };
-                warnings.extend(self.lacking(activity).map(warn));
+                for server in self.servers().filter(|server| server.is_stuck_in_restart()) {
+                    warnings.push(format!("{} has not listened since its restart", server.process.name));
+                }
+            } else if gaps.is_empty()
+                && let Some(gap) = self.gap_of_edition_2(activity)
+            {
+                warnings.push(format!("{}; with `edition = 2` such a run tests nothing", gap.text().what));
             }
         }
         tested.notes.extend(warnings.into_iter().map(|warning| (warning, 1)));
@@ -223,7 +209,7 @@ impl RustStory {
         self.servers().find(|server| server.has_quit()).map(|server| server.process.name.as_str())
     }
 
-    fn quiet_exit(&self) -> Option<Failure> {
+    fn failure_of_quit(&self) -> Option<Failure> {
         let name = self.quit_server()?;
         let witness = format!(
             "{name} ended by itself with exit code 0\nif the story expects this, call `stage.allow_exits` for the node"
@@ -248,7 +234,7 @@ impl RustStory {
     }
 
     /// Returns the reason why the run tested nothing, if any. These checks apply in every edition.
-    fn untested(&self) -> Option<MissingEvidence> {
+    fn gap_of_any_edition(&self) -> Option<MissingEvidence> {
         let has_no_answer =
             !self.histories.is_empty() && self.histories.iter().all(|summary| summary.answered == 0);
         let failed_clients = || {
@@ -272,8 +258,7 @@ impl RustStory {
             let attempt = client.failed_attempt.as_ref()?;
             let server = self.nodes.iter().find(|node| node.process.node == attempt.server);
             let failure = server.and_then(NodeRecord::failure_to_start);
-            // Report the failed connection only if it looks unintended. Outside a storm, the story
-            // may be testing a refused connection on purpose.
+            // Outside a storm, the story may be testing a refused connection on purpose.
             let is_still_trying = client.state == ProgramState::Running
                 && (failure.is_some() || server.is_some_and(|server| server.is_listening));
             let is_unintended = client.is_in_storm && self.servers().next().is_some()
@@ -285,18 +270,17 @@ impl RustStory {
     }
 
     /// Checks for missing evidence that only edition 2 requires, such as reading back a write.
-    fn lacking(&self, activity: &Activity) -> Option<MissingEvidence> {
+    fn gap_of_edition_2(&self, activity: &Activity) -> Option<MissingEvidence> {
         // `false` skips the rules about phases, which these summaries do not record.
         if let Some(gap) = self.histories.iter().find_map(|answers| answers.gap(activity, false)) {
             return Some(gap);
         }
-        if self.has_claim || !self.histories.is_empty() || self.clients().next().is_none() {
+        if self.has_claim || !self.histories.is_empty() {
             return None;
         }
+        let first_client = self.clients().next()?;
         if self.clients().all(|client| client.state == ProgramState::Stopped) {
-            return Some(MissingEvidence::CheckSkipped {
-                check: self.clients().next()?.process.name.clone(),
-            });
+            return Some(MissingEvidence::CheckSkipped { check: first_client.process.name.clone() });
         }
         // `accepted` shows that a client has reached a server, and `received` that it got a reply.
         let has_sent = self.clients().any(|client| client.is_in_storm && client.traffic.accepted > 0);
@@ -345,9 +329,8 @@ impl RustStory {
         })
     }
 
-    /// Returns a warning if the node's program was still running at the end of the run, and so may not
-    /// have reached its assertions.
-    fn unfinished(&self, node: &NodeRecord) -> Option<String> {
+    /// Returns a warning if the node's program still runs at the end, and so may not have reached its assertions.
+    fn warning_of_unfinished(&self, node: &NodeRecord) -> Option<String> {
         // A client with a socket for datagrams looks like a server.
         let may_await_answer = node.traffic.received == 0
             && !node.has_listened_since_start
@@ -373,11 +356,8 @@ impl RustStory {
 }
 
 fn describe(end: &ProcessEnd) -> String {
-    if end.output.is_empty() {
-        end.exit.to_string()
-    } else {
-        format!("{}: {}", end.exit, one_line(&end.output))
-    }
+    let separator = if end.output.is_empty() { "" } else { ": " };
+    format!("{}{separator}{}", end.exit, one_line(&end.output))
 }
 
 fn one_line(message: &str) -> String {

@@ -18,8 +18,7 @@ pub struct SanitizerReport {
     pub detector: String,
     /// The kind of error, and its frames.
     pub origin: ErrorOrigin,
-    /// The message and stack of an exit or a failed test that this report causes. They identify such a failure, so that
-    /// the error is not reported twice.
+    /// The message and stack of an exit or a failed test that this report causes, so that it is not reported twice.
     pub origin_of_exit: ErrorOrigin,
     /// The first lines, each preceded by a newline.
     pub output: String,
@@ -67,11 +66,8 @@ impl SanitizerReport {
             span(*at)
         );
         let violation = Violation::new("claim", format!("{detector} finds no error in {role}"), witness);
-        let identity = FailureSignature::Sanitizer {
-            role: role.clone(),
-            detector: detector.clone(),
-            origin: origin.clone(),
-        };
+        let (role, detector, origin) = (role.clone(), detector.clone(), origin.clone());
+        let identity = FailureSignature::Sanitizer { role, detector, origin };
         Failure::new(Verdict::Safety, violation).identified_as(identity)
     }
 }

@@ -1,5 +1,4 @@
-//! Runs one storm: chooses its plan from the seed or from a finding, hands the plan to the injector, and then begins
-//! the recovery phase.
+//! Runs one storm: takes its plan from the seed or a finding, hands it to the injector, and then begins the recovery.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -28,8 +27,10 @@ use crate::weather::{Kind, Strike, Target, Weather};
 const FINAL_DOWNTIME: Duration = Duration::from_millis(10);
 
 impl FaultControl {
-    /// Runs a storm. If there are `dependencies` (servers that the tested application relies on), most seeds inject
-    /// faults only into those. The future is boxed, so that it is compiled here and not in each crate of stories.
+    /// Runs a storm: draws the seed's conditions, makes a plan, has the injector follow it, and begins the recovery.
+    ///
+    /// If there are `dependencies` (servers that the tested application relies on), most seeds inject faults only into
+    /// those. The future is boxed, so that it is compiled here and not in each crate of stories.
     pub fn storm_of_application<'a>(
         &'a self,
         weather: Weather,
@@ -39,40 +40,39 @@ impl FaultControl {
     ) -> LocalBoxFuture<'a, ()> {
         Box::pin(async move {
             let (world, topology) = (self.world, &self.topology(servers, clients));
-            let has_workload = self.with(|state| state.has_workload);
-            let checks_progress = self.with(|state| state.progress.is_checked);
-            let actions = &self.with(|state| state.actions.all.keys().cloned().collect::<Vec<_>>());
             let edition = self.setup.story.edition;
             let weather = weather.in_edition(edition);
-            let has_operator = edition.has_all_faults;
-            let mut context = PlanInputs {
+            let actions = &self.with(|storm| storm.actions.all.keys().cloned().collect::<Vec<_>>());
+            let mut inputs = PlanInputs {
                 world,
                 weather,
                 topology,
                 actions,
-                has_workload,
-                checks_progress,
-                has_operator,
+                has_workload: self.with(|storm| storm.has_workload),
+                checks_progress: self.with(|storm| storm.progress.is_checked),
+                // With the faults of edition 3 comes an operator, who restarts a server after a disk error.
+                has_operator: edition.has_all_faults,
                 is_lossy: false,
             };
-            self.storm_length.set(Some(weather.lasts.1));
-            let time_scale = self.draw_conditions(&context, dependencies).await;
-            context.is_lossy = self.conditions.has(Condition::LossyNetwork) && weather.has(Kind::Links);
+            let (_, longest_storm) = weather.lasts;
+            self.storm_length.set(Some(longest_storm));
+            let time_scale = self.draw_conditions(&inputs, dependencies).await;
+            inputs.is_lossy = self.conditions.has(Condition::LossyNetwork) && weather.has(Kind::Links);
             self.with(|storm| storm.record.enabled.extend(Kind::all().filter(|kind| weather.has(*kind))));
-            let plan = self.plan(&context, dependencies);
-            let context =
-                PlanInputs { topology: &topology.clone().sparing(world, &plan.script.spared), ..context };
-            let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&context, first));
+            let plan = self.plan(&inputs, dependencies);
+            let without_spared = topology.clone().sparing(world, &plan.script.spared);
+            let inputs = PlanInputs { topology: &without_spared, ..inputs };
+            let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&inputs, first));
             self.with(|storm| storm.final_restart = restart);
-            let storm = self.follow(plan, context.topology, Some(&weather));
+            let storm = self.begin_storm(plan, inputs.topology, Some(&weather));
             match time_scale {
                 Some(wanted) => drop(select(storm, pin!(self.stretch_time(wanted))).await),
                 None => storm.await,
             }
             self.storm_length.take();
             // With `minority_stays_down`, the storm ends with one more crash.
-            if let Some(outage) = final_outage(&context) {
-                let mut injector = self.injector(context.topology.clone());
+            if let Some(outage) = final_outage(&inputs) {
+                let mut injector = self.injector(inputs.topology.clone());
                 injector.max_down = weather.max_down;
                 injector.run(outage).await;
             }
@@ -82,16 +82,12 @@ impl FaultControl {
 
     /// Draws the conditions that depend on a storm, except for those that contradict what the test has set. Returns the
     /// time scale, unless it is the plain one.
-    async fn draw_conditions(
-        &self,
-        context: &PlanInputs<'_>,
-        dependencies: &[NodeId],
-    ) -> Option<WantedScale> {
-        let PlanInputs { weather, topology, has_workload, checks_progress, .. } = context;
+    async fn draw_conditions(&self, inputs: &PlanInputs<'_>, dependencies: &[NodeId]) -> Option<WantedScale> {
+        let PlanInputs { weather, topology, has_workload, checks_progress, .. } = inputs;
         if !self.conditions.are_drawn() || !weather.has_faults() || topology.servers.is_empty() {
             return None;
         }
-        let inputs = ConditionInputs { has_single_server: topology.servers.len() == 1, excluded: None };
+        let facts = ConditionInputs { has_single_server: topology.servers.len() == 1, excluded: None };
         // An application has strategies of its own, which decide about the pace and the network.
         if dependencies.is_empty() {
             if StormPlan::allows_rare_faults(weather)
@@ -99,10 +95,10 @@ impl FaultControl {
                 && !weather.may_outlast_clients
                 && !self.setup.options.strategy.is_chosen()
             {
-                self.conditions.draw(Dimension::FaultPace, inputs);
+                self.conditions.draw(Dimension::FaultPace, facts);
             }
             if weather.has(Kind::Links) && !checks_progress {
-                self.conditions.draw(Dimension::Network, inputs);
+                self.conditions.draw(Dimension::Network, facts);
             }
         }
         // The check `progress` needs clients that keep trying.
@@ -110,64 +106,63 @@ impl FaultControl {
             return None;
         }
         if *has_workload {
-            self.conditions.draw(Dimension::Cancellation, inputs);
+            self.conditions.draw(Dimension::Cancellation, facts);
         }
-        if !(weather.may_stretch && self.are_clients_paced(&topology.clients))
-            && self.conditions.set_by_user(Dimension::TimeScale).is_none()
-        {
-            return None;
-        }
-        self.draw_time_scale(weather.lasts.1, inputs).await
+        let may_stretch = weather.may_stretch && self.are_clients_paced(&topology.clients)
+            || self.conditions.set_by_user(Dimension::TimeScale).is_some();
+        let (_, longest_storm) = weather.lasts;
+        if may_stretch { self.draw_time_scale(longest_storm, facts).await } else { None }
     }
 
-    fn plan(&self, context: &PlanInputs<'_>, dependencies: &[NodeId]) -> StormPlan {
-        let (PlanInputs { world, weather, topology, .. }, rules) = (context, &self.setup.options);
-        if self.setup.story.edition.has_fault_strategies {
+    /// Draws the plan of a storm. A script or faults from a finding, which the run's options hold, replace it.
+    fn plan(&self, inputs: &PlanInputs<'_>, dependencies: &[NodeId]) -> StormPlan {
+        let (PlanInputs { world, weather, topology, .. }, options) = (inputs, &self.setup.options);
+        let has_strategies = self.setup.story.edition.has_fault_strategies;
+        if has_strategies {
             // Fault strategies wait for events, which native nodes emit only on request.
             include_native_nodes();
         }
-        let final_restart = FinalRestart::draw(context, rules.strategy);
-        if !self.setup.story.edition.has_fault_strategies
-            && !topology.servers.iter().any(|node| world.is_executable(*node))
-        {
-            let mut plan = StormPlan::without_strategy(context);
+        let final_restart = FinalRestart::draw(inputs, options.strategy);
+        // Executables get a fault strategy in every edition.
+        if !has_strategies && !topology.servers.iter().any(|node| world.is_executable(*node)) {
+            let mut plan = StormPlan::without_strategy(inputs);
             plan.script.final_restart = final_restart;
             return plan;
         }
-        // Draw a plan even if a recorded script replaces it below, because the runs that verify a fix may copy these
-        // random decisions.
+        // Draw a plan even if a script replaces it below, since the runs that verify a fix may copy these decisions.
         let mut plan = if self.conditions.has(Condition::RareFaults) {
-            StormPlan::with_rare_faults(context)
+            StormPlan::with_rare_faults(inputs)
         } else {
-            StormPlan::for_dependencies(context, rules.strategy, dependencies)
-                .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy))
+            StormPlan::for_dependencies(inputs, options.strategy, dependencies)
+                .unwrap_or_else(|| StormPlan::with_strategy(inputs, options.strategy))
         };
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
         // The index of this storm among those with a fault strategy, each of which records a script.
         let number = self.with(|storm| storm.record.scripts.len());
-        if let Some(script) = rules.scripts.get(number) {
+        if let Some(script) = options.scripts.get(number) {
             plan = StormPlan::of_script(script.clone(), weather);
-            if !context.is_lossy {
+            if !inputs.is_lossy {
                 plan.script.remove_lasting_loss();
             }
         }
         // Faults copied from another run replace the planned ones, as far as this weather allows them.
-        if let Some(mut faults) = rules.steps.clone() {
+        if let Some(mut faults) = options.steps.clone() {
             faults.retain(|fault| fault.storm == number && weather.may_repeat(fault.kind));
-            rules.stretch.inspect(|by| stretch(&mut faults, *by, plan.script.lasts));
+            options.stretch.inspect(|by| stretch(&mut faults, *by, plan.script.lasts));
             let servers = (*topology).clone().sparing(*world, &plan.script.spared).servers;
             plan.repeat(faults, &servers);
         }
         plan
     }
 
+    /// Runs a storm that consists of these fixed faults.
     pub(crate) async fn inject(&self, strikes: Vec<Strike>, servers: &[NodeId], clients: &[NodeId]) {
-        self.follow(StormPlan::of_timeline(self.timed(strikes)), &self.topology(servers, clients), None)
-            .await;
+        let plan = StormPlan::of_timeline(self.fixed_faults(strikes));
+self.begin_storm(plan, &self.topology(servers, clients), None).await;
         self.end_storm();
     }
 
-    fn timed(&self, strikes: Vec<Strike>) -> Vec<TimedFault> {
+    fn fixed_faults(&self, strikes: Vec<Strike>) -> Vec<TimedFault> {
         strikes.into_iter().map(|strike| TimedFault::fixed(self.world, strike)).collect()
     }
 
@@ -179,7 +174,7 @@ impl FaultControl {
         Injector::new(self.world, &self.storm, topology)
     }
 
-    fn follow<'a>(
+    fn begin_storm<'a>(
         &self,
         plan: StormPlan,
         topology: &Topology,
@@ -201,11 +196,11 @@ impl FaultControl {
     fn end_storm(&self) {
         // A fault whose log line or target role never appeared is missing evidence.
         for missed in self.with(|storm| std::mem::take(&mut storm.record.missed)) {
-            let gap = match missed {
+            let missing = match missed {
                 SkipReason::Line(text) => MissingEvidence::TriggerUnmatched { text },
                 SkipReason::Role(role) => MissingEvidence::RoleVacant { role: role.into() },
             };
-            self.evidence.add_gap(gap);
+            self.evidence.add_gap(missing);
         }
         self.world.note("the storm ends");
         self.world.enter_phase(Phase::Calm);
@@ -218,7 +213,7 @@ impl FaultControl {
     /// Injects faults into explicitly named nodes immediately, and returns when all the faults have
     /// ended. This is for front ends that plan their own faults.
     pub async fn strike_now(&self, strikes: Vec<Strike>, servers: &[NodeId]) {
-        self.injector(self.topology(servers, &[])).run(Timeline::boxed(self.timed(strikes))).await;
+        self.injector(self.topology(servers, &[])).run(Timeline::boxed(self.fixed_faults(strikes))).await;
     }
 
     /// Returns the restart that is planned after the final reads, unless `shrink` has removed it.
@@ -237,7 +232,7 @@ impl FaultControl {
         let strike = Strike::new(restart.kind, world.now() - restart.storm_began, FINAL_DOWNTIME, targets);
         let mut injector = self.injector(self.topology(batch, &[]));
         injector.began = restart.storm_began;
-        injector.run(Timeline::boxed(self.timed(vec![strike]))).await;
+        injector.run(Timeline::boxed(self.fixed_faults(vec![strike]))).await;
         self.clients.note_storm_end();
     }
 
