@@ -81,7 +81,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
     /// are asked again, so that two successive leaders do not count as two working servers.
     pub(super) async fn survey(&mut self, limit: Duration) {
         let (mut rng, limit) = (SmallRng(0), limit.min(SURVEY_TIMEOUT));
-let purpose = Purpose::Probe(ProbeLog::InHistory);
+        let purpose = Purpose::Probe(ProbeLog::InHistory);
         for task in [ProbeOp::Read, ProbeOp::Write] {
             let mut working = self.members();
             for _round in 0..2 {
@@ -142,7 +142,7 @@ let purpose = Purpose::Probe(ProbeLog::InHistory);
                     }
                     let ending = history.answer(call, op, reply, purpose);
                     let request = self.attempt(op, sent_at, ending, error_source);
-meter.add_request_and_readiness(host, server, &request);
+                    meter.add_request_and_readiness(host, server, &request);
                     break ending;
                 }
                 Err(error) => error,
@@ -150,7 +150,7 @@ meter.add_request_and_readiness(host, server, &request);
             self.last_error.replace(Some(format!("server {} {}", index + 1, error.what)));
             error_source = error.source;
             let request = self.attempt(op, sent_at, error.ending, error_source);
-meter.add_request_and_readiness(host, server, &request);
+            meter.add_request_and_readiness(host, server, &request);
             if only.is_none() {
                 self.switch_to_next_server();
             }

@@ -283,7 +283,7 @@ impl<H: Send + Sync + 'static> Embedded<H> {
             let link = self.connect(server).map_err(CallError::into_op_error)?;
             let is_cancellable = false;
             let result = self.call(&link, function.clone(), argument, is_cancellable).await;
-result.map_err(CallError::into_op_error)
+            result.map_err(CallError::into_op_error)
         }
     }
 

@@ -60,14 +60,13 @@ pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> 
             let may_be_idle = names.iter().any(|name| cluster.idle.contains(name));
             // Only the first group is checked for convergence.
             let state = if index == 0 { cluster.state.clone() } else { None };
-            let (group, has_static_state) = (group.name.clone(), cluster.has_static_state);
             members.push(Rc::new(RustServer {
                 id,
-                group,
+                group: group.name.clone(),
                 may_be_idle,
                 number,
                 state,
-                has_static_state,
+                has_static_state: cluster.has_static_state,
                 timeout,
             }));
         }

@@ -182,12 +182,8 @@ impl ClusterTest {
             cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
         let servers = members(cluster)?;
         if !monitors.is_empty() || leader_line.is_some() {
-            watch_lines(
-                stage,
-                servers.iter().map(|server| server.id()).collect(),
-                monitors.clone(),
-                *leader_line,
-            );
+            let nodes = servers.iter().map(|server| server.id()).collect();
+            watch_lines(stage, nodes, monitors.clone(), *leader_line);
         }
         let plan = PhasePlan { expects_faults: weather.has_faults(), ..plan };
         let (tally, last_errors) = (SharedTally::default(), Rc::<RefCell<Vec<LastError>>>::default());
@@ -266,9 +262,8 @@ impl ClusterTest {
         let takes_part = number == 1 || self.stage.step_enabled("clients");
         let mut client = RustClient::new(shared, number);
         let name = client.name.clone();
-        self.last_errors
-            .borrow_mut()
-            .push(LastError { client: name.clone(), text: client.last_error.clone() });
+        let last_error = LastError { client: name.clone(), text: client.last_error.clone() };
+        self.last_errors.borrow_mut().push(last_error);
         let (driver, pace) = (self.driver.clone(), self.pace);
         let (is_served, first_answer) = oneshot::channel();
         let work = async move {

@@ -59,15 +59,14 @@ impl Failure {
     /// Identifies a lack of progress by the role that is stuck, and by the last error that its program printed.
     pub(crate) fn stuck(self, role: &str, error: Option<String>) -> Failure {
         let (claim, role) = (self.violation.claim.clone(), role.to_owned());
-        let stall = FailureSignature::Stall {
+        self.refined(FailureSignature::Stall {
             claim,
             role,
             error,
             last_line: None,
             operation: None,
             superseded: None,
-        };
-        self.refined(stall)
+        })
     }
 
     /// Replaces the error of a `Stall` signature by a more telling one. The earlier id still matches.
@@ -114,9 +113,8 @@ impl Failure {
 
     /// Returns the current id, followed by those that earlier versions gave to this failure.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        self.identities()
-            .map(|signature| signature.id())
-            .chain(self.identities().filter_map(|signature| signature.unmasked_id()))
+        let unmasked = self.identities().filter_map(|signature| signature.unmasked_id());
+        self.identities().map(|signature| signature.id()).chain(unmasked)
     }
 
     /// Returns the ids by which a file of known failures can accept this failure.
@@ -141,10 +139,10 @@ impl Failure {
             }
             _ if later.identities().any(|signature| signature.key() == key) => true,
             (_, Tolerance::OtherBuild) => false,
-            (_, Tolerance::EditedProgram) => {
-                later.identities().any(|signature| signature.without_message().key() == key)
-            }
-            (simulated, Tolerance::RealKernel) => on_real_kernel(simulated.clone()).is_some_and(|real| self.clone().identified_as(real).recurs_as(later, Tolerance::EditedProgram)),
+            (_, Tolerance::EditedProgram) => later.identities().any(|own| own.without_message().key() == key),
+            (simulated, Tolerance::RealKernel) => on_real_kernel(simulated.clone()).is_some_and(|real| {
+                self.clone().identified_as(real).recurs_as(later, Tolerance::EditedProgram)
+            }),
         }
     }
 }

@@ -43,6 +43,6 @@ impl PinnedSettings {
     /// Returns the options that pin these values, each after a space.
     pub(crate) fn arguments(values: &BTreeMap<String, String>) -> String {
         let settings = values.iter().map(|(name, value)| format!("{name}={value}"));
-settings.map(|setting| format!(" --setting {}", shell_word(&setting))).collect()
+        settings.map(|setting| format!(" --setting {}", shell_word(&setting))).collect()
     }
 }

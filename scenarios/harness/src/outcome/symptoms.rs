@@ -119,8 +119,8 @@ impl Symptoms {
             others.push(FailureSignature::Unexplained { role: role.to_owned() });
         }
         for identity in others {
-all.push(SignaturePair { identity, former: former_exit.clone() });
-}
+            all.push(SignaturePair { identity, former: former_exit.clone() });
+        }
 
         // Remove duplicates, and each former signature that equals the current one.
         let mut keys = BTreeSet::new();

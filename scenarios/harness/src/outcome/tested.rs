@@ -107,7 +107,7 @@ impl Tested {
     /// sync, if any did. POSIX takes precedence over ext4.
     pub(crate) fn file_system(&self) -> Option<FileSystem> {
         let has_struck = |model: &FileSystem| self.file_systems.contains_key(model.name());
-[FileSystem::Posix, FileSystem::Ext4].into_iter().find(has_struck)
+        [FileSystem::Posix, FileSystem::Ext4].into_iter().find(has_struck)
     }
 
     pub(crate) fn of(activity: &Activity) -> Tested {

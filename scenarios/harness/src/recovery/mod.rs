@@ -225,12 +225,10 @@ impl Availability {
 
     fn count(&mut self, capability: Capability, name: &str, attempt: &Attempt, ending: OpEnding) {
         let rows = &mut self.by_capability;
-let index = rows.iter().position(|row| row.capability == capability).unwrap_or(rows.len());
-if index == rows.len() {
-rows.push(CapabilityAttempts { capability, participants: BTreeMap::new() });
-}
-                self.by_capability.len() - 1
-            });
+        let index = rows.iter().position(|row| row.capability == capability).unwrap_or(rows.len());
+        if index == rows.len() {
+            rows.push(CapabilityAttempts { capability, participants: BTreeMap::new() });
+        }
         let attempts = rows[index].participants.entry(name.to_owned()).or_default();
         attempts.add(attempt, ending, self.recovered_from);
     }

@@ -204,7 +204,7 @@ impl RehearsalCache {
             }
         }
         let warm_up = 2 * earlier;
-let mut own = measure(request.seed, classes, warm_up);
+        let mut own = measure(request.seed, classes, warm_up);
         if own.is_empty() {
             first.tested.notes.insert(NO_BASELINE.to_owned(), 1);
         }

@@ -124,7 +124,7 @@ impl Phases {
             }
         }
         let target = participants.servers.iter().find(|server| server.id() == *target);
-let obstacle = target.and_then(|target| target.obstacle());
+        let obstacle = target.and_then(|target| target.obstacle());
         lines.extend(obstacle.map(|obstacle| format!("{server} {obstacle}")));
         printable(&lines.join("\n")) + &(self.last_lines)(&[])
     }

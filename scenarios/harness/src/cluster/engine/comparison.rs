@@ -59,7 +59,7 @@ impl Phases {
         for before in &baseline.load {
             let Some(after) = self.lasting_errors(examiner, before).await else { continue };
             let category = self.meter.with(|availability| availability.category_of(&after.class));
-let is_custom = category == Some(OpCategory::Custom);
+            let is_custom = category == Some(OpCategory::Custom);
             if is_custom && after.percent() < CUSTOM_PERCENT {
                 continue;
             }
@@ -69,7 +69,7 @@ let is_custom = category == Some(OpCategory::Custom);
                 percent_before: before.percent(),
             };
             let is_certain = !is_custom && !self.meter.with(|availability| availability.may_have_shrunk);
-let outage = self.outage(missing, is_certain, after.telling_error(before));
+            let outage = self.outage(missing, is_certain, after.telling_error(before));
             if may_fail_run {
                 return Some(outage);
             }
@@ -86,7 +86,7 @@ let outage = self.outage(missing, is_certain, after.telling_error(before));
             let is_over = self.world.now() >= give_up_at;
             // A small sample may fall between two bursts of errors, so only a large one decides.
             let take_small = || examiner.sample(&before.class, SMALL_SAMPLE);
-if is_over || !take_small().await.is_worse_than(before, Confidence::Hint) {
+            if is_over || !take_small().await.is_worse_than(before, Confidence::Hint) {
                 let after = examiner.sample(&before.class, LARGE_SAMPLE).await;
                 let is_worse = after.is_worse_than(before, Confidence::Verdict);
                 if is_over || !is_worse {
@@ -108,7 +108,7 @@ impl Examiner<'_> {
         let classes = self.availability.borrow().load.classes();
         for class in classes {
             let category = self.availability.borrow().category_of(&class);
-if !class.is_small() || category == Some(OpCategory::BuiltIn) {
+            if !class.is_small() || category == Some(OpCategory::BuiltIn) {
                 self.sample(&class, RESENT).await;
             }
         }

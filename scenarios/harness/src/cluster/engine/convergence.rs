@@ -72,12 +72,16 @@ impl Phases {
                 let witness =
                     format!("the replicas' answers after {waited} (`deadline` gives more time):{lines}");
                 let (verdict, check, claim) = if differ {
-let claim = format!("the replicas of `{name}` have the same state");
-(Verdict::Liveness, ViolationKind::Converges.name(), claim)
-} else {
-(Verdict::Undecided, "convergence", format!("every replica of `{name}` describes its state"))
-};
-return Some(Failure::new(verdict, Violation::new(check, claim, witness)));
+                    let claim = format!("the replicas of `{name}` have the same state");
+                    (Verdict::Liveness, ViolationKind::Converges.name(), claim)
+                } else {
+                    (
+                        Verdict::Undecided,
+                        "convergence",
+                        format!("every replica of `{name}` describes its state"),
+                    )
+                };
+                return Some(Failure::new(verdict, Violation::new(check, claim, witness)));
             }
             sleep(pause).await;
             pause = MAX_PAUSE.min(2 * pause);
@@ -122,7 +126,7 @@ fn describe_states(all: &[ReplicaState], states: &[&str]) -> String {
     let common =
         |state: &&str| state.chars().zip(states[0].chars()).take_while(|(one, other)| one == other).count();
     let first_difference = states.iter().filter(|state| **state != states[0]).map(common).min();
-let skipped = first_difference.unwrap_or(0).saturating_sub(CONTEXT);
+    let skipped = first_difference.unwrap_or(0).saturating_sub(CONTEXT);
     let line = |ReplicaState { server, state }: &ReplicaState| {
         let text = match state {
             Ok(state) => {

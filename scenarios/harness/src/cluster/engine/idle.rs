@@ -20,7 +20,7 @@ impl Phases {
             }
             let missing = MissingEvidence::IdleServer { name: self.world.name(node) };
             let has_sought = |other| other != node && self.world.sent(other, node).messages > 0;
-let was_sought = self.world.all_nodes().any(has_sought);
+            let was_sought = self.world.all_nodes().any(has_sought);
             let mut peers = participants.servers.iter().filter(|other| other.group() == server.group());
             let has_peer = peers.any(|peer| self.has_talked(peer.id()));
             let has_port = self.stage.context().clients.has_listened(node);
@@ -32,7 +32,7 @@ let was_sought = self.world.all_nodes().any(has_sought);
             } else if is_relevant {
                 // It may be a standby.
                 let is_certain = false;
-self.report_outages([self.outage(missing, is_certain, None)]);
+                self.report_outages([self.outage(missing, is_certain, None)]);
             } else if has_port {
                 self.evidence.note(missing.warning());
             }
@@ -41,6 +41,6 @@ self.report_outages([self.outage(missing, is_certain, None)]);
 
     fn has_talked(&self, node: NodeId) -> bool {
         let has_got_data = |other| other != node && self.world.data_messages(node, other) > 0;
-self.received(node) > 0 || self.world.all_nodes().any(has_got_data)
+        self.received(node) > 0 || self.world.all_nodes().any(has_got_data)
     }
 }

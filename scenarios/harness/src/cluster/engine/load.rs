@@ -71,7 +71,7 @@ impl LoadSchedule {
             ..Bias::default()
         };
         let (follows_faults, is_burst) = (rng.percent(50), rng.percent(10));
-let usual = LoadPattern { bias, follows_faults, is_burst, is_silent: false };
+        let usual = LoadPattern { bias, follows_faults, is_burst, is_silent: false };
         // A phase is at most a quarter of the storm. Its length is drawn even if the seed has no phases.
         let length = rng.divide_by_up_to((during.end - during.start) / 4, 4);
         let has_phases = rng.percent(60);

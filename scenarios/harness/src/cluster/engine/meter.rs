@@ -129,7 +129,7 @@ impl OpMeter {
         self.take_new_messages(host, server);
         let has_replied = self.take_new_messages(server, host);
         let name = self.stage.world().name(server);
-self.with(|availability| availability.add_request(&name, request, has_replied));
+        self.with(|availability| availability.add_request(&name, request, has_replied));
         self.count(server, request.ending);
     }
 

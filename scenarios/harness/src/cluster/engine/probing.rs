@@ -45,12 +45,12 @@ impl Phases {
             availability.role_counts = self.stage.context().setup.role_counts.clone();
         }
         let own_client = |client: &StartedClient| Participant::new(&client.name, &client.name);
-availability.scope = if participants.driver.is_some() {
-self.scope(front_end, ProbeLog::InHistory)
-} else {
-let clients = participants.clients.iter().map(own_client).collect();
-ProbeScope { clients, ..ProbeScope::default() }
-};
+        availability.scope = if participants.driver.is_some() {
+            self.scope(front_end, ProbeLog::InHistory)
+        } else {
+            let clients = participants.clients.iter().map(own_client).collect();
+            ProbeScope { clients, ..ProbeScope::default() }
+        };
         if front_end.has_surveyed() {
             // The survey has sent each server a read and a write. Trust it only if all participants work, or exactly
             // one. Other counts may stem from a server that was still starting, or from a change of the leader.
@@ -67,7 +67,7 @@ ProbeScope { clients, ..ProbeScope::default() }
     pub(super) fn scope(&self, front_end: &dyn ClusterFrontEnd, log: ProbeLog) -> ProbeScope {
         let (mut scope, member_list) = (front_end.scope(log), self.faults.member_list());
         let is_member = |name: &str| self.world.id(name).is_some_and(|node| member_list.is_member(node));
-scope.servers.retain(|server| is_member(&server.name));
+        scope.servers.retain(|server| is_member(&server.name));
         // Without a successful rehearsal, it is unknown whether servers tolerate requests that were meant for others.
         if matches!(&self.pass, RunPass::Only | RunPass::Second(Baseline { has_failed: true, .. })) {
             scope.servers.retain(|server| !server.is_redirected());
@@ -210,7 +210,7 @@ scope.servers.retain(|server| is_member(&server.name));
         let mut servers = participants.servers.iter().zip(self.received_in_storm.borrow().clone());
         let (server, _) = servers.find(|(server, received)| is_silent(server.as_ref(), *received))?;
         let (name, is_certain) = (self.world.name(server.id()), false);
-Some(self.outage(MissingEvidence::SilentSinceRestart { name }, is_certain, None))
+        Some(self.outage(MissingEvidence::SilentSinceRestart { name }, is_certain, None))
     }
 
     /// Returns the number of messages with data that a node has received from others.

@@ -110,9 +110,8 @@ impl Phases {
 
     /// Has the adapters perform one round of final reads. Returns whether any has read everything.
     async fn read_round(&self, participants: &Participants, driver: &Driver) -> bool {
-        let damaged = |servers: &[Rc<dyn Server>]| {
-            servers.iter().filter(|server| self.stage.is_damaged(server.id())).count()
-        };
+        let is_damaged = |server: &&Rc<dyn Server>| self.stage.is_damaged(server.id());
+        let damaged = |servers: &[Rc<dyn Server>]| servers.iter().filter(is_damaged).count();
         let mut members = participants.servers.clone();
         members.retain(|server| !self.faults.is_kept_down(server.id()));
         let lacks_quorum =

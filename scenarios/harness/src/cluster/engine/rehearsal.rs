@@ -105,11 +105,9 @@ impl Phases {
                 Capability::Clients(RequestKind::Read) => self.give_up(MissingEvidence::NoRead).await,
                 Capability::Clients(RequestKind::Write) => self.give_up(MissingEvidence::NoWrite).await,
                 Capability::Clients(RequestKind::Operation(name)) => {
-                    let error = self
-                        .meter
-                        .with(|availability| availability.last_error_of(&found.capability))
-                        .unwrap_or_default();
-                    self.evidence.warn(format!("no `{name}` succeeded without faults: {}", excerpt(&error)));
+                    let error = self.meter.with(|availability| availability.last_error_of(&found.capability));
+                    let error = excerpt(&error.unwrap_or_default());
+                    self.evidence.warn(format!("no `{name}` succeeded without faults: {error}"));
                 }
                 _ => {}
             }

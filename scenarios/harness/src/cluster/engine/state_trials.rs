@@ -68,7 +68,8 @@ impl Phases {
         }
         show(&after, " after writes");
         if after != before {
-            if group.len() > 1 && !differ(&before) && !differ(&after) {
+            // Two replicas that have differed have states of their own, but that says nothing about a third.
+            if group.len() > 2 || group.len() == 2 && !differ(&before) && !differ(&after) {
                 self.evidence.request_experiment(Experiment::CutOff);
             }
         } else if let Some(state) = after.iter().flatten().next() {

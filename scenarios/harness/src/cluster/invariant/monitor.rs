@@ -174,14 +174,10 @@ impl InvariantMonitor {
         let conflict = earlier.iter().filter(|other| counts_now(other)).rfind(contradicts);
         let text = conflict.map(|other| self.describe_change(name, other, line));
         let mut unsent = self.unsent.borrow_mut();
-        for other in
-            earlier.iter().filter(|other| !counts_now(other) && other.node != line.node).filter(contradicts)
-        {
+        let may_count_later = |other: &&MatchedLine| !counts_now(other) && other.node != line.node;
+        for other in earlier.iter().filter(may_count_later).filter(contradicts) {
             // The first contradiction between two nodes is also the first to count.
-            if !unsent
-                .iter()
-                .any(|conflict| conflict.earlier.node == other.node && conflict.later.node == line.node)
-            {
+            if !unsent.iter().any(|pair| pair.earlier.node == other.node && pair.later.node == line.node) {
                 unsent.push(ConflictingLines { earlier: other.clone(), later: line.clone() });
             }
         }

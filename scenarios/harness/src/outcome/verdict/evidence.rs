@@ -109,12 +109,12 @@ impl Evidence {
         let mut gaps: Vec<_> = of_answers.into_iter().collect();
         gaps.extend(self.gaps.iter().cloned());
         gaps.extend(self.skipped_checks());
-let lacks_faults = self.expects_faults && !has_faults;
-if lacks_faults && activity.has_unnoticed_partition() {
-gaps.push(MissingEvidence::NoTrafficBlocked);
-} else if lacks_faults {
-gaps.push(MissingEvidence::NoFault);
-}
+        let lacks_faults = self.expects_faults && !has_faults;
+        if lacks_faults && activity.has_unnoticed_partition() {
+            gaps.push(MissingEvidence::NoTrafficBlocked);
+        } else if lacks_faults {
+            gaps.push(MissingEvidence::NoFault);
+        }
         gaps
     }
 }

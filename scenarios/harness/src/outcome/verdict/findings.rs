@@ -31,8 +31,8 @@ pub(crate) fn failure_of(finding: &Finding) -> Failure {
         violation.witness += &format!(" (called by {caller})");
     }
     violation.node = finding.node.clone();
-violation.place = place.map(str::to_owned);
-Failure::new(verdict, violation)
+    violation.place = place.map(str::to_owned);
+    Failure::new(verdict, violation)
 }
 
 /// Splits the message of a panic, `text (src/main.rs:3:5)`, into text and place.

@@ -243,7 +243,7 @@ impl Process {
     pub(crate) fn last_exit_cause(&self) -> Option<StallCause> {
         let origin = self.last_error().filter(|origin| origin.superseded.is_some())?;
         let error = origin.message.clone().or_else(|| origin.last_line.clone())?;
-Some(StallCause { error, operation: None })
+        Some(StallCause { error, operation: None })
     }
 
     pub(crate) fn last_exit_line(&self) -> Option<String> {

@@ -158,7 +158,7 @@ impl FaultControl {
     /// Runs a storm that consists of these fixed faults.
     pub(crate) async fn inject(&self, strikes: Vec<Strike>, servers: &[NodeId], clients: &[NodeId]) {
         let plan = StormPlan::of_timeline(self.fixed_faults(strikes));
-self.begin_storm(plan, &self.topology(servers, clients), None).await;
+        self.begin_storm(plan, &self.topology(servers, clients), None).await;
         self.end_storm();
     }
 
