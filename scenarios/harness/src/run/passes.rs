@@ -170,7 +170,7 @@ impl RehearsalCache {
             schedule: request.schedule,
             rules: request.rules.clone(),
             role_counts: request.role_counts.clone(),
-            ..rehearsal(request, &first.settings, request.seed, RunPass::Second(baseline))
+            ..rehearsal_request(request, &first.settings, request.seed, RunPass::Second(baseline))
         });
         first.costs.add(&run.costs);
         run.examination.warnings
