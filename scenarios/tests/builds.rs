@@ -116,9 +116,16 @@ fn the_demo_shows_commands_that_print_what_it_shows() {
     let steps =
         Vec::from_iter(printed.split("\n$ stormglass ").skip(1).map(|step| step.split_once('\n').unwrap()));
     assert_eq!(steps.len(), 5);
+    assert_eq!(printed.matches("NOT LINEARIZABLE").count(), 1, "{printed}");
     for (line, shown) in steps {
         let (shown, _heading) = shown.trim_end().rsplit_once("\n\n").unwrap();
-        assert_eq!(timeless(&run(line).1), timeless(shown), "{line}");
+        let (code, said) = run(line);
+        if shown.contains('\n') {
+            assert_eq!(timeless(&said), timeless(shown), "{line}");
+        } else {
+            // One sentence stands for the output of a command that would repeat the failure.
+            assert!(code == Some(1) && said.contains("NOT LINEARIZABLE"), "{line}: {said}");
+        }
     }
 
     let after = |text: &str, start: &str, end: char| {
@@ -133,7 +140,7 @@ fn the_demo_shows_commands_that_print_what_it_shows() {
     let title = after(&report, "<title>", '<');
     hints
         .insert(format!("run {}", title.replace(", shrunk from seed", " --seed").replace(", bug", " --bug")));
-    assert!(hints.len() >= 4, "{hints:?}");
+    assert!(hints.len() >= 3, "{hints:?}");
     for line in hints {
         let (code, said) = run(&line);
         if !line.starts_with("debug ") {

@@ -1,6 +1,6 @@
 //! `stormglass demo`: tests the main systems, then finds, shrinks and replays a planted bug, and checks its history.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use clap::Args;
 use owo_colors::OwoColorize;
@@ -64,17 +64,24 @@ impl Demo {
         heading(
             "1. Test the systems. Each seed injects different faults of the network, machines and disks",
         )?;
-        self.fuzz(&correct, self.seeds, Verdict::Holds)?;
+        self.fuzz(&correct, self.seeds, Verdict::Holds, None)?;
         heading(&format!("\n2. Plant a bug: {}", bug.description))?;
         let failure = search(story, Some(bug.name), SEARCH_SEEDS)?.failure.ok_or_else(|| {
             CommandError::Internal(format!("{SEARCH_SEEDS} seeds did not find the bug {}", bug.name))
         })?;
-        self.fuzz(&[bug.story, "--bug", bug.name], failure.seed + 1, failure.verdict)?;
+        let found = format!("Seed {} fails.", failure.seed);
+        self.fuzz(&[bug.story, "--bug", bug.name], failure.seed + 1, failure.verdict, Some(&found))?;
         self.investigate(&failure.reference(), failure.verdict)?;
         Ok(0)
     }
 
-    fn fuzz(&self, selection: &[&str], seeds: u64, expected: Verdict) -> Result<(), CommandError> {
+    fn fuzz(
+        &self,
+        selection: &[&str],
+        seeds: u64,
+        expected: Verdict,
+        summary: Option<&str>,
+    ) -> Result<(), CommandError> {
         let seeds = seeds.to_string();
         let mut words = [&["fuzz"], selection, &["--from", "0", "--seeds", &seeds]].concat();
         if self.findings != FINDINGS {
@@ -83,7 +90,7 @@ impl Demo {
         if has_shard_variable() {
             words.extend(["--shard", "1/1"]);
         }
-        show(&words, expected)
+        show(&words, expected, summary)
     }
 
     fn investigate(&self, run: &str, verdict: Verdict) -> Result<(), CommandError> {
@@ -95,13 +102,13 @@ impl Demo {
         if self.findings != FINDINGS {
             replay.extend(["--trace", &trace]);
         }
-        show(&replay, verdict)?;
+        show(&replay, verdict, Some("It fails again."))?;
 
-        heading("\n4. Check that history without the simulator. It ends with the final reads")?;
-        show(&["check", &history], verdict)?;
+        heading("\n4. Check that history without the simulator")?;
+        show(&["check", &history], verdict, Some("The checker rejects it."))?;
 
         heading("\n5. Shrink the run to the faults and operations that the failure needs")?;
-        show(&["shrink", run, "-o", &finding, "--html", &report], verdict)?;
+        show(&["shrink", run, "-o", &finding, "--html", &report], verdict, None)?;
         Ok(print_line(&format!(
             "\nThe bug was found, replayed and shrunk. Open {} to see the whole run.",
             report.bold()
@@ -113,17 +120,21 @@ fn heading(title: &str) -> std::io::Result<()> {
     print_line(&title.bold().to_string())
 }
 
-/// Prints a command of this program, and runs it with the demo's own stdout and stderr.
-fn show(arguments: &[&str], expected: Verdict) -> Result<(), CommandError> {
+/// Prints a command of this program, and runs it with the demo's own stdout and stderr. A `summary` replaces its
+/// stdout, so that the failure is explained only once.
+fn show(arguments: &[&str], expected: Verdict, summary: Option<&str>) -> Result<(), CommandError> {
     let line = command_line(&Vec::from_iter(arguments.iter().map(|word| shell_word(word))).join(" "));
     print_line(&format!("$ {line}").cyan().to_string())?;
     let mut command = Command::new(std::env::current_exe()?);
     os::pass_program_name(&mut command);
+    if summary.is_some() {
+        command.stdout(Stdio::null());
+    }
     let status = command.args(arguments).status()?;
     if status.code() != Some(expected.exit_code().into()) {
         // If the command failed because stdout is closed, the demo ends as quietly.
         print_line("")?;
         return Err(CommandError::Internal(format!("`{line}` ended with {status}")));
     }
-    Ok(())
+    Ok(summary.map_or(Ok(()), print_line)?)
 }
