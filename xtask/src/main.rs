@@ -23,6 +23,8 @@ mod real_bugs;
 mod search;
 mod servers;
 mod services;
+#[cfg(test)]
+mod shared_features_tests;
 mod system_tests;
 mod systems;
 mod tidy;
