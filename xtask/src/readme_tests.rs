@@ -16,7 +16,7 @@ fn both_builds_have_the_three_systems() {
     let commands = Vec::from_iter(readme.lines().filter_map(|line| line.strip_prefix("cargo ")));
     let [demo, test, install] = commands[..] else { panic!("{commands:?}") };
     let alias = |command: &str| config["alias"][command.split(' ').next().unwrap()].as_str().unwrap();
-    assert!(alias(test).ends_with("-- ci core") && alias(demo).contains("--profile demo "));
+    assert!(alias(test).ends_with("-- ci core --profile demo") && alias(demo).contains("--profile demo "));
     assert!(readme.contains("PATH=\"$PWD/target/demo:"));
     for build in [alias(demo), &install.replace(" -F ", " --features ")] {
         let value = |option| build.split(' ').skip_while(|word| *word != option).nth(1).unwrap();

@@ -3,6 +3,7 @@
 mod as_written;
 mod brute_force;
 mod cases;
+mod consistency;
 mod counterexamples;
 mod cut;
 mod direct;

@@ -1,8 +1,12 @@
-//! Nodes, links, calls and files in a world, and its determinism.
+//! Nodes, links, calls, streams and disks in a world, its schedules, and its determinism.
 
 mod calls;
 mod crash_points;
 mod determinism;
+mod disk_model;
 mod files;
 mod links;
 mod nodes;
+mod properties;
+mod schedules;
+mod streams;

@@ -1,7 +1,7 @@
 //! `cargo xtask ci`: what CI runs.
 //!
 //! All steps use the dev profile, so that dependencies are compiled only twice: checked, for clippy and the docs, and
-//! built, for the tests.
+//! built, for the tests. Only `cargo test-core` chooses the profile of the demo, whose build a new user already has.
 
 mod code_size;
 mod scope;
@@ -38,6 +38,17 @@ pub(crate) struct Ci {
     /// Fail if a test is skipped, unless xtask/src/ci/skips.rs allows it
     #[arg(long)]
     deny_skips: bool,
+    /// The build on which the part `core` runs, unless --since is given
+    #[arg(long, value_enum, default_value_t = Profile::Test, overrides_with = "profile")]
+    profile: Profile,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Profile {
+    /// That of `cargo demo`: unoptimised, and without debug assertions
+    Demo,
+    /// That of the other parts
+    Test,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -51,7 +62,7 @@ enum Part {
     Api,
     /// The packages, and the lock files of the separate workspaces
     Packages,
-    /// The tests of the simulator, the checker, the harness, MapReduce, Raft and the key/value stores, as
+    /// The tests of the simulator, the checker, the harness, and the stories of MapReduce, Raft and shardkv, as
     /// `cargo test-core` runs them. With --since, all affected tests
     Core,
     /// The slow suites: long campaigns, the simulated kernel, the commands, real servers, the reports and the manual
@@ -166,12 +177,17 @@ impl Ci {
     }
 
     fn test_core(&self, packages: String, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
-        let selection = if self.since.is_some() { packages } else { split::quick_tests(&Workspace::read()?) };
-        let mut tests = self.tests(&selection);
-        if let Some(systems) = &scope.systems {
-            tests = tests.with(SYSTEMS, Vec::from_iter(systems.clone()).join(","));
+        let steps = match self.profile {
+            _ if self.since.is_some() => vec![self.tests(&packages)],
+            Profile::Test => vec![self.tests(&split::quick_tests(&Workspace::read()?))],
+            Profile::Demo => Vec::from(split::demo_tests().map(|tests| with_test_settings(Step::new(tests)))),
+        };
+        for mut tests in steps {
+            if let Some(systems) = &scope.systems {
+                tests = tests.with(SYSTEMS, Vec::from_iter(systems.clone()).join(","));
+            }
+            tests.run_tests(skipped)?;
         }
-        tests.run_tests(skipped)?;
         if scope.has("stormglass-checker") {
             timed("cargo xtask conformance", conformance::beside_the_repository)?;
             if env::var_os("STORMGLASS_HISTORIES").is_none() {
@@ -207,12 +223,10 @@ impl Ci {
         tests.with("STORMGLASS_FORCE_FALLBACK", "1").run_tests(skipped)
     }
 
-    /// Returns the `cargo test` step for `selection`. Property tests get a fixed seed, so that they
-    /// cannot fail at random. It uses four threads because tests with real servers mostly wait.
+    /// Returns the `cargo test` step for `selection`.
     fn tests(&self, selection: &str) -> Step {
         let wrapper = if cfg!(unix) { "--config build.rustc-wrapper=\"xtask/rustc\" " } else { "" };
-        let tests = self.build(format!("test {wrapper}{selection}")).with(RUNNING, "1");
-        tests.with("PROPTEST_RNG_SEED", "1").with("RUST_TEST_THREADS", "4")
+        with_test_settings(self.build(format!("test {wrapper}{selection}")))
     }
 
     fn build(&self, arguments: String) -> Step {
@@ -231,6 +245,12 @@ impl Ci {
     }
 }
 
+/// Property tests get a fixed seed, so that they cannot fail at random. There are four threads because tests with real
+/// servers mostly wait.
+fn with_test_settings(step: Step) -> Step {
+    step.with(RUNNING, "1").with("PROPTEST_RNG_SEED", "1").with("RUST_TEST_THREADS", "4")
+}
+
 #[expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "the steps take real time")]
 pub(crate) fn now() -> std::time::Instant {
     std::time::Instant::now()
@@ -245,7 +265,7 @@ mod tests {
     #[test]
     fn the_script_of_ci_runs_every_part_and_denies_skips() {
         let script = std::fs::read_to_string(crate::root().join(".ci/run")).unwrap();
-        let script = script.replace("cargo test-core", "cargo xtask ci core");
+        let script = script.replace("cargo test-core --profile test", "cargo xtask ci core");
         let names = script
             .lines()
             .filter_map(|line| line.strip_prefix("cargo xtask ci ")?.strip_suffix(" --deny-skips"))

@@ -13,18 +13,24 @@ const CORE_SYSTEMS: [&str; 6] = ["counter", "kv", "kvraft", "mapreduce", "raft",
 const CORE_FEATURES: &str = "stormglass/containers,stormglass/kvraft,stormglass/mapreduce,stormglass/shardkv";
 
 /// The integration test targets of `cargo test-core`. They need only Rust and a C compiler.
-const QUICK_TARGETS: &str = "builds checker consistency disk_model guard library portable properties schedules stories streams systems world";
+const QUICK_TARGETS: [&str; 2] = [FRAMEWORK_TARGETS, COMMAND_TARGETS];
+const FRAMEWORK_TARGETS: &str = "--test checker --test guard --test portable --test world";
+const COMMAND_TARGETS: &str = "--test library --test stories";
+
+/// The packages of `FRAMEWORK_TARGETS`. xtask has no such tests, but gives rustix the features that it has in the demo.
+const FRAMEWORK: &str = "-p stormglass-sim -p stormglass-checker -p stormglass-harness -p xtask";
+
+/// The package of `COMMAND_TARGETS`, as `cargo demo` builds it.
+const DEMO: &str = "--package stormglass --no-default-features --features mapreduce,raft,shardkv";
 
 /// The slowest tests of `QUICK_TARGETS`. `cargo test-core` skips them, and `ci end-to-end` runs them.
-const LONG_TESTS: [&str; 9] = [
+const LONG_TESTS: [&str; 7] = [
     "all_histories_of_three_operations",
     "every_bug_is_caught_by_its_story",
     "every_lab_holds_with_more_seeds",
     "every_story_is_deterministic",
     "random_histories_of_up_to_eight_operations",
-    "the_demo_shows_commands_that_print_what_it_shows",
     "the_rare_events_of_a_sample_of_stories_occur",
-    "the_readme_shows_what_its_commands_for_raft_print",
     "work_completes_during_most_storms",
 ];
 
@@ -42,9 +48,21 @@ fn core_except(workspace: &Workspace, is_left_out: fn(&&Package) -> bool) -> Str
     format!("{} --no-default-features --features {CORE_FEATURES}", all_except(left_out))
 }
 
-/// Returns the `cargo test` arguments of `cargo test-core`.
+/// Returns the cargo commands of `cargo test-core`. As a single command, they would unify the features of
+/// dev-dependencies with those of the front ends, and build these again.
+pub(super) fn demo_tests() -> [String; 2] {
+    [format!("{FRAMEWORK} --lib {FRAMEWORK_TARGETS}"), format!("{DEMO} {COMMAND_TARGETS}")]
+        .map(|targets| format!("test --profile demo {}", without_long_tests(&targets)))
+}
+
+/// Returns the `cargo test` arguments for the same tests on the build of the core. They add its other unit tests and
+/// the stories of kvraft.
 pub(super) fn quick_tests(workspace: &Workspace) -> String {
-    format!("{} -- --skip {}", quick_targets(workspace), LONG_TESTS.join(" --skip "))
+    without_long_tests(&quick_targets(workspace))
+}
+
+fn without_long_tests(targets: &str) -> String {
+    format!("{targets} -- --skip {}", LONG_TESTS.join(" --skip "))
 }
 
 /// Returns the `cargo test` arguments for the tests that `cargo test-core` skips.
@@ -53,18 +71,15 @@ pub(super) fn long_tests(workspace: &Workspace) -> String {
 }
 
 fn quick_targets(workspace: &Workspace) -> String {
-    format!(
-        "{} --lib --test {}",
-        core_except(workspace, lacks_unit_tests),
-        QUICK_TARGETS.replace(' ', " --test ")
-    )
+    format!("{} --lib {}", core_except(workspace, lacks_unit_tests), QUICK_TARGETS.join(" "))
 }
 
 /// Returns the `cargo test` arguments for all other test targets of the core.
 pub(super) fn slow_tests(workspace: &Workspace) -> String {
+    let is_quick = |name: &str| QUICK_TARGETS.iter().flat_map(|it| it.split(' ')).any(|it| it == name);
     let mut targets = BTreeSet::new();
     for package in &workspace.packages {
-        let tests = package.tested("test").filter(|name| !QUICK_TARGETS.split(' ').any(|it| it == *name));
+        let tests = package.tested("test").filter(|name| !is_quick(name));
         targets.extend(tests.map(|name| format!(" --test {name}")));
         targets.extend(package.tested("bin").map(|name| format!(" --bin {name}")));
     }
@@ -115,13 +130,30 @@ mod tests {
     use crate::ci::Step;
     use crate::root;
 
+    /// Returns the packages that a selection builds, each with its features.
+    fn built(selection: &str) -> BTreeSet<String> {
+        let tree =
+            Step::new(format!("tree {selection} --prefix none --format {{p}}:{{f}}")).output().unwrap();
+        BTreeSet::from_iter(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
+    }
+
+    #[test]
+    fn the_tests_of_the_readme_reuse_the_build_of_the_demo() {
+        let aliases = fs::read_to_string(root().join(".cargo/config.toml")).unwrap();
+        assert!(aliases.contains(&format!("--profile demo {DEMO} -- demo")), "{aliases}");
+        let demo = built(&format!("{DEMO} -e normal,build"));
+        let name = |package: &str| package.split(' ').next().unwrap().to_owned();
+        let names = BTreeSet::from_iter(demo.iter().map(|package| name(package)));
+        for selection in [DEMO, FRAMEWORK, "-p xtask -e normal,build"] {
+            let mut again = BTreeSet::from_iter(built(selection).difference(&demo).map(|it| name(it)));
+            // These small crates get other features from zip and proptest. The harness does not use them.
+            again.retain(|it| names.contains(it) && !["crc32fast", "flate2", "num-traits"].contains(&&**it));
+            assert!(again.is_empty(), "`{selection}` builds {again:?} again");
+        }
+    }
+
     #[test]
     fn both_halves_build_their_dependencies_with_the_same_features() {
-        let built = |selection: &str| {
-            let tree =
-                Step::new(format!("tree {selection} --prefix none --format {{p}}:{{f}}")).output().unwrap();
-            BTreeSet::from_iter(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
-        };
         let workspace = Workspace::read().unwrap();
         let core = built(&core(&workspace));
         let all = built("--workspace");

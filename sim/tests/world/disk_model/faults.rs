@@ -1,6 +1,6 @@
 //! Disk faults: the effect of each, and the operations that it affects.
 
-use crate::support::*;
+use super::support::*;
 use std::time::Duration;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::fs::{Calm, Change, Disk, DiskConfig, Fault, FaultRule, OpenOptions, PowerLoss};

@@ -1,6 +1,6 @@
 //! Handles, and operations that take time: what a crash interrupts, and what an fsync covers.
 
-use crate::support::*;
+use super::support::*;
 use std::time::Duration;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::fs::{Calm, Change, Disk, DiskConfig, Fault, FaultRule, OpenOptions};

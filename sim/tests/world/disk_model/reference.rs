@@ -6,7 +6,7 @@
 //! In other files, each sector must have a content that it had at some time since the sync, and the length must
 //! be one that the file had, or lie where written data ended.
 
-use crate::support::*;
+use super::support::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Reading, writing and truncating files.
 
-use crate::support::*;
+use super::support::*;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::fs::{Calm, Disk, Fault, FaultRule, OpenOptions};
 

@@ -1,6 +1,6 @@
 //! Process crashes and power losses: what each keeps and what it may destroy.
 
-use crate::support::*;
+use super::support::*;
 use stormglass_sim::fs::{Calm, Disk, Draw, OpenOptions, PowerLoss};
 
 const A: &[u8] = b"aaaaaaaa";

@@ -1,6 +1,6 @@
 //! Names and errors, which are the same as those of `std::fs` on a real disk.
 
-use crate::support::*;
+use super::support::*;
 use std::io::ErrorKind;
 use stormglass_sim::fs::{Calm, Disk, OpenOptions};
 

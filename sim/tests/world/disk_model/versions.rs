@@ -1,6 +1,6 @@
 //! Earlier unsynced versions: which states a power loss can leave, found by trying all its decisions.
 
-use crate::support::*;
+use super::support::*;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use stormglass_sim::chance::Ratio;

@@ -1,6 +1,6 @@
 //! Random renames of files and directories: after any power loss each file exists exactly once.
 
-use crate::support::*;
+use super::support::*;
 use stormglass_sim::fs::{Calm, Disk, Draw, PowerLoss};
 
 const NAMES: [&str; 5] = ["v", "w", "x", "y", "z"];
