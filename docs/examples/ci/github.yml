@@ -16,7 +16,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: dtolnay/rust-toolchain@stable
-      - run: cp "$(cargo test --release --test store --no-run --message-format json | jq -r 'select(.profile.test) | .executable')" store
+      - run: cp "$(cargo test --test store --no-run --message-format json | jq -r 'select(.profile.test) | .executable')" store
       - run: tar -cf program.tar store
       - uses: actions/upload-artifact@v6
         with: { name: program, path: program.tar }
