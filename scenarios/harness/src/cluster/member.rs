@@ -49,7 +49,7 @@ impl Server for RustServer {
     }
 }
 
-/// Returns the servers of all groups.
+/// Returns the servers of all groups, or an error if the test has declared a name as `idle` that none of them has.
 pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> {
     let (mut members, mut unknown) = (Vec::<Rc<dyn Server>>::new(), cluster.idle.clone());
     let timeout = cluster.pace.timeout.max(FINAL_TIMEOUT);
@@ -59,7 +59,7 @@ pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> 
             unknown.retain(|name| !names.contains(name));
             let may_be_idle = names.iter().any(|name| cluster.idle.contains(name));
             // Only the first group is checked for convergence.
-            let state = cluster.state.clone().filter(|_| index == 0);
+            let state = if index == 0 { cluster.state.clone() } else { None };
             members.push(Rc::new(RustServer {
                 id,
                 group: group.name.clone(),
@@ -71,7 +71,8 @@ pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> 
             }));
         }
     }
-    unknown
-        .first()
-        .map_or(Ok(members), |name| Err(format!("`idle` names {name:?}, which is no server or group")))
+    match unknown.first() {
+        Some(name) => Err(format!("`idle` names {name:?}, which is no server or group")),
+        None => Ok(members),
+    }
 }
