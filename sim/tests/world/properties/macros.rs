@@ -247,7 +247,10 @@ fn buggify_places_are_identified_by_their_function() {
     assert_eq!(names(&[true, true]), names(&[false, false]));
     let both = names(&[true, false, true]);
     let streams: Vec<&str> = both.iter().map(|(stream, _)| stream.as_str()).collect();
-    assert_eq!(streams, ["properties::macros::place#0/buggify", "properties::macros::place#1/buggify"]);
+    assert_eq!(
+        streams,
+        ["world::properties::macros::place#0/buggify", "world::properties::macros::place#1/buggify"]
+    );
 }
 
 /// Has places in a closure and in an async block, which count as places of this function.
@@ -264,7 +267,7 @@ fn buggify_places_in_closures_count_with_their_function() {
     let outcome = Sim::with(Seed(5), config).run(|_| inside_and_out());
     let decisions = outcome.decisions.expect("recorded").into_iter();
     let streams: Vec<String> = decisions.filter(|one| one.kind == "active").map(|one| one.stream).collect();
-    let expected = [0, 1, 2].map(|nth| format!("properties::macros::inside_and_out#{nth}/buggify"));
+    let expected = [0, 1, 2].map(|nth| format!("world::properties::macros::inside_and_out#{nth}/buggify"));
     assert_eq!(streams, expected);
 }
 
