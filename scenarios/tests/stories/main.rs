@@ -57,12 +57,13 @@ fn fuzz(is_included: fn(&Story) -> bool, options: &str) {
 
 #[test]
 fn every_story_holds() {
-    fuzz(|story| !is_lab(story), "--from 1000 --seeds 6");
+    fuzz(|story| !is_lab(story), "--from 1000 --seeds 2");
     fuzz(is_lab, "--from 1000 --seeds 1");
 }
 
 #[test]
-fn every_lab_holds_with_more_seeds() {
+fn every_story_holds_with_more_seeds() {
+    fuzz(|story| !is_lab(story), "--from 1002 --seeds 4");
     fuzz(is_lab, "--from 1001 --seeds 5");
 }
 
