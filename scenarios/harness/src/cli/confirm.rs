@@ -127,7 +127,8 @@ impl Confirmation {
         // Findings up to format 5 store no steps, but their replay has them.
         let saved = finding.expected.as_ref().filter(|run| !run.steps.is_empty());
         let steps = &saved.unwrap_or(&outcome).steps;
-        // A failed run under a fault strategy lists all its steps, so there an empty list is repeated too.
+        // No steps usually means that none were recorded. But a failed run with a fault strategy records all of them, so it
+        // really had no faults, and must get none.
         if !steps.is_empty() || (!outcome.tested.strategies.is_empty() && outcome.verdict.is_failure()) {
             request =
                 request.with_scripts(&outcome.scripts).with_steps(real_steps(steps.clone(), &mut missing));

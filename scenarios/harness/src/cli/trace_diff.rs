@@ -146,7 +146,8 @@ fn describe_decision(decision: &Decision) -> String {
     format!("{value} from `{stream}` (decision {index}, {kind})")
 }
 
-/// Returns the node, task and spawn site of the event in a line, counted from 1. Without a task, it has its cause's.
+/// Returns the node, task and spawn site of the event in a line, counted from 1. An event without a task gets that
+/// of the event that caused it.
 fn place(trace: &str, number: usize) -> String {
     let lines: Vec<Value> =
         trace.lines().take(number).map(|line| serde_json::from_str(line).unwrap_or_default()).collect();

@@ -88,7 +88,7 @@ impl Stage {
         values.into_iter().nth(index).expect("the index is that of a value")
     }
 
-    /// Gives every seed one value of a condition that seeds draw from edition 3 on. Call it before the clients and the
+    /// Sets a condition for all seeds, which in edition 3 would otherwise draw it. Call it before the clients and the
     /// storm start. The manual lists the conditions in `docs/reference/faults.md`.
     ///
     /// `stage.condition("cancellation", "off");`

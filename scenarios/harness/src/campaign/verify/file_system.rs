@@ -35,7 +35,7 @@ impl OnExt4 {
     /// Makes runs similar to the finding with the ext4 model, if the finding relies on the POSIX model.
     pub(crate) fn of(
         finding: &SavedRun,
-        baseline: &Reproduction,
+        posix_rate: &Reproduction,
         workers: Workers,
         time: TimeBudget,
     ) -> Result<Option<OnExt4>, CommandError> {
@@ -43,11 +43,12 @@ impl OnExt4 {
             return Ok(None);
         }
         let mut finding = finding.clone();
+        // Similar runs inherit the options of the finding's run.
         if let Some(run) = &mut finding.expected {
             run.rules.forces_ext4 = true;
         }
-        // `baseline` is the failure rate under the POSIX model. If it is unknown, passing runs decide nothing.
-        let needed = baseline.needed_tries();
+        // If the failure rate under the POSIX model is unknown, passing runs decide nothing.
+        let needed = posix_rate.needed_tries();
         let goal = needed.unwrap_or(0).max(MIN_TRIES);
         let mut passed = 0;
         let mut fails = false;
@@ -57,7 +58,8 @@ impl OnExt4 {
         try_until(&finding, SimilarRuns::nth, &mut workers.one(), max_tries, time, &mut |_, outcome| {
             fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
                 && outcome.tested.file_system() != Some(FileSystem::Posix);
-            passed += u64::from(outcome.verdict == Verdict::Holds && outcome.tested.nothing.is_empty());
+            let has_tested_something = outcome.tested.nothing.is_empty();
+            passed += u64::from(outcome.verdict == Verdict::Holds && has_tested_something);
             fails || passed >= goal
         })?;
         if fails {

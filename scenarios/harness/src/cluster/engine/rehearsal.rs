@@ -100,8 +100,11 @@ impl Phases {
         examiner.rehearse().await;
         // If no client can read, or none can write, the test cannot work. Other operations only cause a warning.
         for found in self.meter.with(|availability| availability.baseline.measurements.clone()) {
+            let has_never_worked = found.share == WorkingShare::Only(0);
+            if !has_never_worked {
+                continue;
+            }
             match &found.capability {
-                _ if found.share != WorkingShare::Only(0) => {}
                 Capability::Clients(RequestKind::Read) => self.give_up(MissingEvidence::NoRead).await,
                 Capability::Clients(RequestKind::Write) => self.give_up(MissingEvidence::NoWrite).await,
                 Capability::Clients(RequestKind::Operation(name)) => {
@@ -119,7 +122,8 @@ impl Phases {
         }
     }
 
-    /// Performs an experiment, and ends the run.
+    /// Performs an experiment, and ends the run. An experiment would disturb a rehearsal, so it gets a run of its own,
+    /// whose verdict does not count.
     async fn experiment(
         &self,
         experiment: &Experiment,

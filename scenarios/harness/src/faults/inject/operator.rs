@@ -1,5 +1,5 @@
 //! Restarts a server after a disk error, as its operator would. A correct server may exit or refuse work from then on,
-//! and a follower that does so is hard to tell from one that works.
+//! and a follower that does so is hard to tell from one that works. Stories have such an operator from edition 3 on.
 
 use std::time::Duration;
 
@@ -27,6 +27,7 @@ impl Injector {
                 sleep(POLL).await;
             }
         };
+        // `Outage` does nothing to the server, but counts it as down, so that other faults stay within `max_down`.
         self.active.impose(world, vec![Effect::Outage(node, kind)]).during(react).await;
         // Something else may have restarted or removed the server meanwhile.
         if world.starts(node) != starts || self.is_no_member(node) {
@@ -38,8 +39,10 @@ impl Injector {
             if world.is_up(node) {
                 self.terminate(node).await;
             }
+            // It may have ignored the signal.
             active::kill(world, node);
         };
+        // The server starts again when `Down` ends, right after `stop`.
         self.active.impose(world, effects).during(stop).await;
     }
 }

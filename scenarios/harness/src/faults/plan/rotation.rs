@@ -37,6 +37,7 @@ struct Rotation {
     restart: Option<Kind>,
     /// The disk fault to inject into the common server shortly before `restart`.
     prelude: Option<Kind>,
+    /// The base duration, usually that of the storm. All other durations are fractions of it.
     scale: Duration,
 }
 

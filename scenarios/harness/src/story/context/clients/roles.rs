@@ -1,5 +1,7 @@
 //! Decides whether each node of a Rust story is a server or a client, from the story's declarations and the node's
 //! traffic. The waits at the end of the story and the verdict both depend on that.
+//!
+//! A client is either a node with a *client task*, which `Stage::client` has started, or a process with its own main function.
 
 use std::time::Duration;
 
@@ -54,8 +56,8 @@ impl ClientTracker {
         !self.world.is_linked(node) && !self.world.is_executable(node)
     }
 
-    /// Returns whether the role of a node is inferred from its traffic if the story declares none. For a native node,
-    /// that began with the edition that counts every failure.
+    /// Returns whether the role of a node is inferred from its traffic if the story declares none. Before edition 3,
+    /// native nodes had only declared roles.
     pub(crate) fn infers_role(&self, node: NodeId) -> bool {
         !self.is_native(node) || self.setup.story.edition.counts_every_failure
     }
@@ -87,6 +89,7 @@ impl ClientTracker {
     }
 
     /// Returns what a pass requires: a `Server` must keep running, a `Job` must finish, and a `Workload` may do either.
+    /// A node without a role is `Unknown`.
     pub(crate) fn expectation(&self, node: NodeId) -> Expectation {
         let is_client = self.is_client(node);
         let state = self.state.borrow();
