@@ -84,7 +84,7 @@ impl<'a> From<&'a str> for RandomStream<'a> {
         }
         let Some(name) = name.strip_prefix("weather/") else { return RandomStream::Other(name.into()) };
         let fault = |name: &str| FaultName::all().find(|fault| fault.stream == name);
-        if let Some(fault) = name.split_once("/is_kept_by_shrinker").and_then(|(name, _)| fault(name)) {
+        if let Some(fault) = name.split_once("/happens").and_then(|(name, _)| fault(name)) {
             return RandomStream::Happens(fault);
         }
         if let Some(fault) = name.strip_suffix("/when").and_then(fault) {
@@ -103,7 +103,7 @@ impl fmt::Display for RandomStream<'_> {
             RandomStream::StoryFault(fault) => write!(f, "story/faults/{fault}"),
             RandomStream::Step(step) => write!(f, "story/{step}"),
             RandomStream::Kind(fault) => write!(f, "weather/{}", fault.stream),
-            RandomStream::Happens(fault) => write!(f, "weather/{}/is_kept_by_shrinker", fault.stream),
+            RandomStream::Happens(fault) => write!(f, "weather/{}/happens", fault.stream),
             RandomStream::Timing(fault) => write!(f, "weather/{}/when", fault.stream),
             RandomStream::Weather(name) => write!(f, "weather/{name}"),
             RandomStream::Lie { from, to } => write!(f, "lies/{from}>{to}"),
@@ -129,10 +129,10 @@ mod tests {
             ("story/c1", RandomStream::Step("c1")),
             ("weather/power", RandomStream::Kind(Kind::PowerLosses.name())),
             ("weather/ambush/synced", RandomStream::Kind(CrashPoint::Synced.into())),
-            ("weather/crashes/is_kept_by_shrinker", RandomStream::Happens(Kind::Crashes.name())),
+            ("weather/crashes/happens", RandomStream::Happens(Kind::Crashes.name())),
             ("weather/ambush/replying/when", RandomStream::Timing(CrashPoint::Replying.into())),
             ("weather/disks/sync", RandomStream::Weather("disks/sync")),
-            ("weather/floods/is_kept_by_shrinker", RandomStream::Weather("floods/happens")),
+            ("weather/floods/happens", RandomStream::Weather("floods/happens")),
             ("lies/a>b", RandomStream::Lie { from: "a", to: "b" }),
             ("switches/a/2", RandomStream::Switches("a/2")),
             ("a/disk", RandomStream::Other(StreamName::Disk("a"))),
