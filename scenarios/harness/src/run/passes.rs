@@ -299,6 +299,9 @@ fn add_experiments(request: &RunRequest, rehearsal: &mut RunResult, perform: Per
         let found = perform(&RunRequest { pass: RunPass::experiment(experiment), ..request.clone() });
         *obstacle = obstacle.take().or(found.examination.obstacle);
         warnings.extend(found.examination.warnings);
+        if let Some(crash) = found.failures.iter().find(|failure| is_of_server(failure)) {
+            warnings.push(format!("a further step of the rehearsal has failed: {}", crash.violation.claim));
+        }
         transcript.extend(found.examination.transcript);
     }
 }

@@ -88,10 +88,10 @@ impl Phases {
     pub(super) async fn cut_off_replicas(&self, participants: &Participants, driver: &Driver) {
         for mut group in participants.groups_with_state() {
             group.retain(|server| self.must_agree(server.as_ref()) && !server.has_static_state());
-            let asking = self.asking_other_replicas(&group).await;
             if group.len() < 2 {
                 continue;
             }
+            let asking = self.asking_other_replicas(&group).await;
             // The suspects come first, and otherwise the last replica. One trial in which a state changes is enough.
             let mut order: Vec<_> = (0..group.len()).rev().collect();
             order.order_by_key(|index| !asking.contains(index));
@@ -100,7 +100,8 @@ impl Phases {
                 let clients = participants.clients.iter().map(|client| client.host);
                 let others: Vec<_> =
                     participants.server_nodes().chain(clients).filter(|other| *other != node).collect();
-                let before = group[index].state().await;
+                // A replica that is still applying earlier writes would change although it is cut off.
+                let before = self.await_states(&group, |states| !differ(states)).await.swap_remove(index);
                 self.world.partition(&[node], &others);
                 let found = self.while_cut_off(driver, &group, index, &before, asking.contains(&index)).await;
                 self.world.heal();
@@ -133,7 +134,9 @@ impl Phases {
         asks_other: bool,
     ) -> CutOffState {
         // An error alone shows nothing foreign, since a server may need a quorum to read its own data.
-        let is_own = |states: &[DescribedState]| states[index].is_err() || differ(states);
+        let is_own = |states: &[DescribedState]| {
+            states[index].is_err() || states.iter().filter(|state| **state == states[index]).count() == 1
+        };
         let mut has_changed = false;
         for round in 0..STATE_ROUNDS {
             self.change_data(driver, round, ProbeLog::InTrace).await;

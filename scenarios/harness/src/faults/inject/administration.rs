@@ -51,7 +51,7 @@ impl Injector {
         self.administrator().act(&name, node, due.fault.awaits_ready, entry);
     }
 
-    /// Lets the targets leave or join, one after the other. By usual a member leaves, and any other server joins.
+    /// Lets the targets leave or join, one after the other. By default a member leaves, and any other server joins.
     pub(super) async fn change_members(&self, due: &DueFault) {
         let member_list = &self.topology.member_list;
         for &target in &due.nodes.targets {
