@@ -84,6 +84,12 @@ struct Tally {
     broken: u64,
 }
 
+impl Tally {
+    fn is_usable(&self, bug: &Bug) -> bool {
+        self.broken == 0 || bug.set != Set::Controls && self.broken < self.runs
+    }
+}
+
 impl Search {
     pub(crate) fn run(&self) -> Result<(), String> {
         if self.write { self.write_table() } else { self.compare() }
@@ -196,7 +202,8 @@ impl Search {
             Some(Campaign { stories: [Tally { holds: 0, .. }], .. }) if bug.set == Set::Controls => {
                 Err(format!("{}: no run of this correct server has passed", bug.name()))
             }
-            Some(Campaign { cpu_ms, stories: [tally @ Tally { broken: 0, .. }] }) => Ok(Sample {
+            // A mutant may garble the answers of its adapter in some runs. Those count as no failure.
+            Some(Campaign { cpu_ms, stories: [tally] }) if tally.is_usable(bug) => Ok(Sample {
                 failures: tally.safety_violated + tally.liveness_violated,
                 runs: tally.runs,
                 seconds: cpu_ms as f64 / 1e3,
