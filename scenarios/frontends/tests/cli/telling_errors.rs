@@ -13,6 +13,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("telling_errors::a_missing_program_needs_readable", a_missing_program_needs_readable),
     ("telling_errors::a_restart_hides_no_defect_in_edition_3", a_restart_hides_no_defect_in_edition_3),
     ("telling_errors::logs_show_faults_and_phases", logs_show_faults_and_phases),
+    ("telling_errors::the_rehearsal_shows_a_late_crash", the_rehearsal_shows_a_late_crash),
 ];
 
 const FUZZ: &str = "fuzz s.toml --from 1 --seeds 1";
@@ -96,4 +97,19 @@ fn logs_show_faults_and_phases() {
     {
         rest = rest.split_once(line).unwrap_or_else(|| panic!("no {line:?} in:\n{}", ran.err)).1;
     }
+}
+
+/// The third large value ends the server. Only the rehearsal's separate run for large requests sends that many.
+fn the_rehearsal_shows_a_late_crash() {
+    let script = r#"[ $# = 0 ] && echo up && until [ -e full ]; do sleep 1; done && kill -ABRT $$
+    while read -r op; do
+        key=${op#*\"key\":}; key=${key%%[,\}]*}; value=null; [ -e "$key" ] && read -r value <"$key"
+        if [ ${#op} -gt 16000 ]; then [ $((large += 1)) = 3 ] && : >full && sleep 2; echo '{"error": "too large"}'
+        elif [ "${op#*put}" = "$op" ]; then echo "{\"output\": $value}"
+        else value=${op#*\"value\":}; echo "${value%\}}" >"$key"; echo '{}'; fi
+    done"#;
+    let client = "[[client]]\nname = 'c'\non = 'db'\nadapter = 'sh c.sh adapt'
+        [workload]\nsupports = ['large-values']\n[faults]\nstorm = '1s'\n[check]\nmodel = 'kv'";
+    let Some(folder) = story(&format!("{NODE}{client}"), script) else { return };
+    call(folder.path(), "rehearse s.toml").stdout("large requests → db ended by itself with signal 6");
 }

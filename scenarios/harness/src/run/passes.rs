@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 
 use super::RunRequest;
 use crate::outcome::{
-    Baseline, Confidence, Examination, Experiment, Failure, FailureSignature, LoadSample, RoleCounts,
-    RunOrigin, RunPass, RunResult, Verdict,
+    Baseline, Confidence, Examination, Experiment, Failure, FailureSignature, LoadSample, RehearsalStep,
+    RoleCounts, RunOrigin, RunPass, RunResult, Verdict, excerpt,
 };
 use crate::story::Story;
 use crate::weather::conditions::{Condition, Dimension};
@@ -296,11 +296,13 @@ fn add_experiments(request: &RunRequest, rehearsal: &mut RunResult, perform: Per
         if request.shows_logs {
             eprintln!("stormglass: the rehearsal starts again, for a step that could harm the system");
         }
+        let step = if experiment == Experiment::CutOff { "a replica is cut off" } else { "large requests" };
         let found = perform(&RunRequest { pass: RunPass::experiment(experiment), ..request.clone() });
         *obstacle = obstacle.take().or(found.examination.obstacle);
         warnings.extend(found.examination.warnings);
         if let Some(crash) = found.failures.iter().find(|failure| is_of_server(failure)) {
-            warnings.push(format!("a further step of the rehearsal has failed: {}", crash.violation.claim));
+            let answer = excerpt(crash.violation.witness.lines().next().unwrap_or(&crash.violation.claim));
+            transcript.push(RehearsalStep { request: step.into(), answer, ok: false });
         }
         transcript.extend(found.examination.transcript);
     }
