@@ -8,6 +8,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("actions::commands_are_awaited", commands_are_awaited),
     ("actions::a_command_explains_only_some_exits", a_command_explains_only_some_exits),
     ("actions::random_commands_take_turns_on_their_own_nodes", random_commands_take_turns_on_their_own_nodes),
+    ("actions::a_half_done_command_is_completed", a_half_done_command_is_completed),
     ("actions::a_member_is_replaced", a_member_is_replaced),
     ("actions::a_member_that_quits_has_not_converged", a_member_that_quits_has_not_converged),
     ("actions::a_change_must_finish", a_change_must_finish),
@@ -40,6 +41,21 @@ fn commands_are_awaited() {
         "commands.move = 'true'\n[[node]]\nname = 'admin'\nrun = 'sleep 999'\ncommands.drain = 'true'";
     let toml = format!("{NODES}{admin}\n[faults]\nkinds = ['commands']\nexempt = 'admin'");
     run(&toml, SERVER).unwrap().stdout("the action `drain` never runs");
+}
+
+/// A crash interrupts a command between its two steps, which leaves the state of `db1` different.
+fn a_half_done_command_is_completed() {
+    let half_done = |last_step: &str| {
+        let toml = format!(
+            "edition = 3\n{NODES}state = ['sh', '-c', 'echo files; ls']
+            commands.move = ['sh', '-c', ': >open; sleep 2; {last_step}']\n[faults]\nsequence = [
+            {{ at = '1s', kind = 'commands', nodes = ['db1'] }}, {{ at = '2s', kind = 'crashes', nodes = ['db1'], for = '1s' }}]"
+        );
+        run(&toml, SERVER)
+    };
+    let Some(ran) = half_done("rm open") else { return };
+    ran.code(0).stdout("agreed only after the failed action `move` was repeated");
+    half_done("true").unwrap().code(2).stdout("have the same state");
 }
 
 fn a_command_explains_only_some_exits() {

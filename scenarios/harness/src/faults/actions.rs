@@ -138,10 +138,13 @@ pub(crate) struct RunningAction {
     was_struck: bool,
 }
 
-#[derive(PartialEq)]
-struct ActionFailure {
-    name: String,
-    server: NodeId,
+/// The latest attempt of an action on a server, which has not succeeded.
+#[derive(Clone)]
+pub(crate) struct ActionFailure {
+    pub(crate) name: String,
+    pub(crate) server: NodeId,
+    /// Whether it is known to have had no effect.
+    was_refused: bool,
 }
 
 /// The actions of a test and what has become of them. Each execution calls `begin`, then `note_attempt` for every
@@ -166,7 +169,6 @@ pub(crate) struct Actions {
     pub(crate) output: String,
     /// The actions that have succeeded since the latest fault began.
     confirmed: BTreeSet<String>,
-    /// The pairs of action and server whose latest attempt has not succeeded.
     failures: Vec<ActionFailure>,
     /// For each server, the latest of its starts after which it was seen to be ready.
     pub(super) ready_starts: BTreeMap<NodeId, u64>,
@@ -208,10 +210,10 @@ impl Actions {
     }
 
     pub(super) fn note_attempt(&mut self, name: &str, server: NodeId, outcome: &ActionEnd) {
-        let failure = ActionFailure { name: name.into(), server };
-        self.failures.retain(|other| *other != failure);
+        self.failures.retain(|other| other.name != name || other.server != server);
         if *outcome != ActionEnd::Done {
-            self.failures.push(failure);
+            let was_refused = *outcome == ActionEnd::Refused;
+            self.failures.push(ActionFailure { name: name.into(), server, was_refused });
         }
         let source = match outcome {
             ActionEnd::Failed(_) => ErrorSource::Program,
@@ -220,6 +222,16 @@ impl Actions {
         };
         let subject = &format!("action {name}");
         self.errors.add(QuotedError { subject, text: outcome.describe(), count: 1, source });
+    }
+
+    /// Returns the attempts that may have left their action half done.
+    pub(crate) fn half_done(&self) -> Vec<ActionFailure> {
+        let has_an_end = |name| self.all.get(name).is_some_and(|action: &Action| !action.is_endless);
+        self.failures
+            .iter()
+            .filter(|failure| !failure.was_refused && has_an_end(&failure.name))
+            .cloned()
+            .collect()
     }
 
     /// Returns whether an action could hang in a correct system: it may be endless, or have lost its peer to a fault.

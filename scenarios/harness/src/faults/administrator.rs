@@ -102,7 +102,7 @@ impl Administrator {
         self.world.is_up(server)
     }
 
-    /// Retries an action that has timed out, and doubles the timeout after each attempt.
+    /// Repeats an action until it ends within its timeout, which doubles after each attempt.
     pub(crate) fn repeat(&self, name: &str, target: NodeId) {
         let (this, job) = (self.clone(), self.begin(name, target, None));
         let action = self.actions().all[name].clone();

@@ -153,6 +153,8 @@ pub struct Edition {
     pub compares_load: bool,
     /// A replica whose state comes from another node keeps the test from passing, instead of causing a warning.
     pub(crate) needs_local_state: bool,
+    /// Before replicas count as different, the actions that may be half done are repeated.
+    pub(crate) completes_actions: bool,
     /// Failed assertions and crashes count although a script restarts the server, and native clients are awaited.
     pub counts_every_failure: bool,
 }
@@ -174,6 +176,7 @@ impl Edition {
             has_strict_defaults: number >= 3,
             compares_load: number >= 3,
             needs_local_state: number >= 3,
+            completes_actions: number >= 3,
             counts_every_failure: number >= 3,
         })
     }

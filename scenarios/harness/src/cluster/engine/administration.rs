@@ -1,6 +1,7 @@
 //! The step of a cluster test after the storm that waits for running actions, such as a compaction, lets removed
 //! servers join again, and records which actions succeeded.
 
+use std::collections::BTreeSet;
 use std::future::pending;
 use std::time::Duration;
 
@@ -71,6 +72,19 @@ impl Phases {
                 self.await_actions(participants).await;
             }
         }
+    }
+
+    /// Repeats the actions that may be half done, as an operator would. Returns their names.
+    pub(super) async fn complete_actions(&self, participants: &Participants) -> BTreeSet<String> {
+        let mut attempts = self.faults.actions().half_done();
+        attempts.retain(|attempt| {
+            self.world.is_up(attempt.server) && self.faults.member_list().is_member(attempt.server)
+        });
+        for attempt in &attempts {
+            self.faults.administrator().repeat(&attempt.name, attempt.server);
+            self.await_actions(participants).await;
+        }
+        attempts.into_iter().map(|attempt| attempt.name).collect()
     }
 
     /// Waits until no action runs. One that exceeds the deadline is abandoned, or else ends the run.

@@ -26,14 +26,29 @@ struct ReplicaState {
 impl Phases {
     /// Waits until the replicas of each group agree. Returns whether they do.
     pub(super) async fn converge(&self, participants: &Participants) -> bool {
-        let mut failures = Vec::new();
-        for group in participants.groups_with_state() {
-            failures.extend(self.await_agreement(&group).await);
+        let mut failures = self.disagreements(participants).await;
+        if !failures.is_empty() && self.stage.context().edition().completes_actions {
+            let completed = self.complete_actions(participants).await;
+            if !completed.is_empty() {
+                failures = self.disagreements(participants).await;
+            }
+            for name in completed.iter().filter(|_| failures.is_empty()) {
+                self.evidence
+                    .note(format!("the replicas agreed only after the failed action `{name}` was repeated"));
+            }
         }
         let agree = failures.is_empty();
         // The run continues, so that the history is checked with its final reads.
         self.evidence.add_final_check(|| failures);
         agree
+    }
+
+    async fn disagreements(&self, participants: &Participants) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        for group in participants.groups_with_state() {
+            failures.extend(self.await_agreement(&group).await);
+        }
+        failures
     }
 
     /// Returns whether a server must have the state of its group.
