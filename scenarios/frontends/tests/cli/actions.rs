@@ -9,6 +9,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("actions::a_command_explains_only_some_exits", a_command_explains_only_some_exits),
     ("actions::random_commands_take_turns_on_their_own_nodes", random_commands_take_turns_on_their_own_nodes),
     ("actions::a_half_done_command_is_completed", a_half_done_command_is_completed),
+    ("actions::a_completed_command_must_keep_the_data", a_completed_command_must_keep_the_data),
     ("actions::a_member_is_replaced", a_member_is_replaced),
     ("actions::a_member_that_quits_has_not_converged", a_member_that_quits_has_not_converged),
     ("actions::a_change_must_finish", a_change_must_finish),
@@ -45,17 +46,38 @@ fn commands_are_awaited() {
 
 /// A crash interrupts a command between its two steps, which leaves the state of `db1` different.
 fn a_half_done_command_is_completed() {
-    let half_done = |last_step: &str| {
+    let half_done = |last_step: &str, server: &str| {
         let toml = format!(
             "edition = 3\n{NODES}state = ['sh', '-c', 'echo files; ls']
             commands.move = ['sh', '-c', ': >open; sleep 2; {last_step}']\n[faults]\nsequence = [
             {{ at = '1s', kind = 'commands', nodes = ['db1'] }}, {{ at = '2s', kind = 'crashes', nodes = ['db1'], for = '1s' }}]"
         );
-        run(&toml, SERVER)
+        run(&toml, server)
     };
-    let Some(ran) = half_done("rm open") else { return };
+    let Some(ran) = half_done("rm open", SERVER) else { return };
     ran.code(0).stdout("agreed only after the failed action `move` was repeated");
-    half_done("true").unwrap().code(2).stdout("have the same state");
+    // The repetition leaves the difference, fails, or only stops the server that differs.
+    let stops = "echo serving; until [ -e stop ]; do sleep 1; done";
+    for last_step in ["true", "rm open; false", ": >stop"] {
+        half_done(last_step, stops).unwrap().code(2).stdout("have the same state");
+    }
+}
+
+/// The command that completes `move` also empties the store.
+fn a_completed_command_must_keep_the_data() {
+    let toml = "edition = 3\ndeadline = '10s'\n[[node]]\nname = 'db'\ncount = 2\nrun = 'sleep 9999'
+        state = ['sh', '-c', 'echo files; ls open || true']\nstatic-state = true
+        commands.move = ['sh', '-c', 'if [ -e open ]; then rm open *.value; else : >open; false; fi']
+        [[client]]\nname = 'c'\non = 'db1'\nadapter = 'sh c.sh'\n[workload]\nsteady = true\n[check]\nmodel = 'kv'
+        [faults]\nsequence = [{ at = '1s', kind = 'commands', nodes = ['db1'] }]";
+    let adapter = r#"while read -r op; do
+        key=${op#*\"key\":}; key=${key%%[,\}]*}.value; value=null; [ -e "$key" ] && read -r value <"$key"
+        if [ "${op#*put}" = "$op" ]; then echo "{\"output\": $value}"
+        else value=${op#*\"value\":}; echo "${value%\}}" >"$key"; echo '{}'; fi
+    done"#;
+    let Some(ran) = run(toml, adapter) else { return };
+    ran.code(1).stdout("NOT LINEARIZABLE");
+    run(&toml.replace(" *.value", ""), adapter).unwrap().code(0).stdout("agreed only after");
 }
 
 fn a_command_explains_only_some_exits() {

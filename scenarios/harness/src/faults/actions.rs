@@ -138,13 +138,10 @@ pub(crate) struct RunningAction {
     was_struck: bool,
 }
 
-/// The latest attempt of an action on a server, which has not succeeded.
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub(crate) struct ActionFailure {
     pub(crate) name: String,
     pub(crate) server: NodeId,
-    /// Whether it is known to have had no effect.
-    was_refused: bool,
 }
 
 /// The actions of a test and what has become of them. Each execution calls `begin`, then `note_attempt` for every
@@ -169,7 +166,10 @@ pub(crate) struct Actions {
     pub(crate) output: String,
     /// The actions that have succeeded since the latest fault began.
     confirmed: BTreeSet<String>,
+    /// The pairs of action and server whose latest attempt has not succeeded.
     failures: Vec<ActionFailure>,
+    /// The pairs of action and target whose latest execution has failed or died, and may have stopped midway.
+    pub(crate) half_done: Vec<ActionFailure>,
     /// For each server, the latest of its starts after which it was seen to be ready.
     pub(super) ready_starts: BTreeMap<NodeId, u64>,
     has_had_fault: bool,
@@ -210,10 +210,10 @@ impl Actions {
     }
 
     pub(super) fn note_attempt(&mut self, name: &str, server: NodeId, outcome: &ActionEnd) {
-        self.failures.retain(|other| other.name != name || other.server != server);
+        let failure = ActionFailure { name: name.into(), server };
+        self.failures.retain(|other| *other != failure);
         if *outcome != ActionEnd::Done {
-            let was_refused = *outcome == ActionEnd::Refused;
-            self.failures.push(ActionFailure { name: name.into(), server, was_refused });
+            self.failures.push(failure);
         }
         let source = match outcome {
             ActionEnd::Failed(_) => ErrorSource::Program,
@@ -222,16 +222,6 @@ impl Actions {
         };
         let subject = &format!("action {name}");
         self.errors.add(QuotedError { subject, text: outcome.describe(), count: 1, source });
-    }
-
-    /// Returns the attempts that may have left their action half done.
-    pub(crate) fn half_done(&self) -> Vec<ActionFailure> {
-        let has_an_end = |name| self.all.get(name).is_some_and(|action: &Action| !action.is_endless);
-        self.failures
-            .iter()
-            .filter(|failure| !failure.was_refused && has_an_end(&failure.name))
-            .cloned()
-            .collect()
     }
 
     /// Returns whether an action could hang in a correct system: it may be endless, or have lost its peer to a fault.
@@ -258,8 +248,13 @@ impl Actions {
 
     /// Counts the outcome of a running action, and returns how long it took.
     pub(super) fn end(&mut self, key: u64, outcome: &ActionEnd, now: Duration) -> Duration {
-        let RunningAction { name, since, was_struck, .. } =
+        let RunningAction { name, target, since, was_struck, .. } =
             self.running.remove(&key).expect("an action ends once");
+        if *outcome != ActionEnd::Refused {
+            let failure = ActionFailure { name: name.clone(), server: target };
+            self.half_done.retain(|other| *other != failure);
+            self.half_done.extend((*outcome != ActionEnd::Done).then_some(failure));
+        }
         if *outcome == ActionEnd::Done && !was_struck {
             self.confirmed.insert(name.clone());
         }

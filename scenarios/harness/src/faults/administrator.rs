@@ -54,7 +54,7 @@ impl Administrator {
 
     /// Starts an action. If its target refuses, the other servers are asked. With `awaits_ready`, a restarted target
     /// first gets time to become ready. The outcome is appended to the fault log at the index `entry`.
-    pub(super) fn act(&self, name: &str, target: NodeId, awaits_ready: bool, entry: Option<usize>) {
+    pub(crate) fn act(&self, name: &str, target: NodeId, awaits_ready: bool, entry: Option<usize>) {
         let (this, job) = (self.clone(), self.begin(name, target, entry));
         let action = self.actions().all[name].clone();
         self.actions().may_have_removed_member |= action.may_remove_members;
@@ -102,7 +102,7 @@ impl Administrator {
         self.world.is_up(server)
     }
 
-    /// Repeats an action until it ends within its timeout, which doubles after each attempt.
+    /// Retries an action that has timed out, and doubles the timeout after each attempt.
     pub(crate) fn repeat(&self, name: &str, target: NodeId) {
         let (this, job) = (self.clone(), self.begin(name, target, None));
         let action = self.actions().all[name].clone();

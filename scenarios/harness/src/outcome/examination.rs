@@ -116,7 +116,7 @@ pub enum RunPass {
     },
 }
 
-/// A part of the rehearsal that has a run of its own, since it may harm a correct system. A crash in it is only shown.
+/// A part of the rehearsal that has a run of its own, since it may harm a correct system. A crash in it only warns.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Experiment {
     /// Cuts a replica off, to see whether its state then differs.

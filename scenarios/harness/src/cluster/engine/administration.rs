@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::{Participants, Phases};
-use crate::faults::actions::{ActionEnd, RunningAction};
+use crate::faults::actions::{ActionEnd, ActionFailure, RunningAction};
 use crate::faults::membership::MemberStatus;
 use crate::faults::plan::LATE;
 use crate::outcome::{Verdict, Violation};
@@ -74,17 +74,23 @@ impl Phases {
         }
     }
 
-    /// Repeats the actions that may be half done, as an operator would. Returns their names.
+    /// Repeats the actions that may be half done, as an operator would. Returns the names of those that succeed.
     pub(super) async fn complete_actions(&self, participants: &Participants) -> BTreeSet<String> {
-        let mut attempts = self.faults.actions().half_done();
-        attempts.retain(|attempt| {
-            self.world.is_up(attempt.server) && self.faults.member_list().is_member(attempt.server)
-        });
-        for attempt in &attempts {
-            self.faults.administrator().repeat(&attempt.name, attempt.server);
-            self.await_actions(participants).await;
+        let mut completed = BTreeSet::new();
+        let half_done = self.faults.actions().half_done.clone();
+        for failure in half_done {
+            let ActionFailure { name, server } = &failure;
+            if self.world.is_up(*server) && self.faults.member_list().is_member(*server) {
+                self.world
+                    .note_on(*server, &format!("the action {name} is repeated, since the replicas differ"));
+                self.faults.administrator().act(name, *server, false, None);
+                self.await_actions(participants).await;
+                if !self.faults.actions().half_done.contains(&failure) {
+                    completed.insert(failure.name);
+                }
+            }
         }
-        attempts.into_iter().map(|attempt| attempt.name).collect()
+        completed
     }
 
     /// Waits until no action runs. One that exceeds the deadline is abandoned, or else ends the run.

@@ -25,16 +25,33 @@ struct ReplicaState {
 
 impl Phases {
     /// Waits until the replicas of each group agree. Returns whether they do.
-    pub(super) async fn converge(&self, participants: &Participants) -> bool {
+    ///
+    /// A half-done action may explain a difference. If one can be completed, `read_again` repeats the final reads, and
+    /// if it returns true, the replicas are compared once more.
+    pub(super) async fn converge(
+        &self,
+        participants: &Participants,
+        read_again: impl AsyncFn() -> bool,
+    ) -> bool {
         let mut failures = self.disagreements(participants).await;
-        if !failures.is_empty() && self.stage.context().edition().completes_actions {
+        let differ = failures.iter().any(|failure| failure.verdict == Verdict::Liveness);
+        if differ && self.stage.context().edition().completes_actions {
+            let compared =
+                || participants.servers.iter().filter(|server| self.must_agree(server.as_ref())).count();
+            let compared_before = compared();
             let completed = self.complete_actions(participants).await;
-            if !completed.is_empty() {
-                failures = self.disagreements(participants).await;
-            }
-            for name in completed.iter().filter(|_| failures.is_empty()) {
-                self.evidence
-                    .note(format!("the replicas agreed only after the failed action `{name}` was repeated"));
+            // An action that stops the replica that differs has repaired nothing.
+            if !completed.is_empty()
+                && read_again().await
+                && self.disagreements(participants).await.is_empty()
+                && compared() == compared_before
+            {
+                failures.clear();
+                for name in completed {
+                    self.evidence.note(format!(
+                        "the replicas agreed only after the failed action `{name}` was repeated"
+                    ));
+                }
             }
         }
         let agree = failures.is_empty();

@@ -172,14 +172,14 @@ impl Phases {
             self.storm(participants, front_end).await;
             self.finish_actions(participants).await;
             self.recover_without_clients(participants).await;
-            self.converge(participants).await;
+            self.converge(participants, async || true).await;
             self.set_history_complete(true);
         } else {
             self.storm_until_clients_finish(participants, front_end).await;
             self.set_history_complete(true);
             self.finish_actions(participants).await;
             self.recover_after_clients(participants).await;
-            self.converge(participants).await;
+            self.converge(participants, async || true).await;
         }
         self.settle(participants).await;
         let has_action_run = !self.faults.actions().durations.is_empty();

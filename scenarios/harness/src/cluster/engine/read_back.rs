@@ -26,12 +26,20 @@ impl Phases {
         // Without a driver, no operations are generated, so there are no final reads to make.
         let Some(driver) = &participants.driver else {
             self.recover(participants).await?;
-            self.converge(participants).await;
+            self.converge(participants, async || true).await;
             return Some(true);
         };
         // A test with final checks is probed before the final reads. Later probes would make writes that the checks see
         // but the history lacks, and the checks may shut the servers down.
         let probes_first = front_end.has_final_checks();
+        let read_again = async || {
+            // Another round would hide the reads that are already invalid.
+            if !front_end.is_history_valid() || self.recover(participants).await.is_none() {
+                return false;
+            }
+            self.reopen_history(front_end);
+            self.read_round(participants, driver).await
+        };
         let mut has_recovered = true;
         loop {
             if probes_first && has_recovered {
@@ -43,7 +51,7 @@ impl Phases {
             self.expect_recovery();
             // Some systems repair a replica only when it is read, so the comparison follows the reads.
             let has_converged =
-                self.read_round(participants, driver).await && self.converge(participants).await;
+                self.read_round(participants, driver).await && self.converge(participants, read_again).await;
             if !has_converged || !has_recovered {
                 break;
             }
@@ -56,9 +64,7 @@ impl Phases {
             // Unless a restart follows, mark the history as complete now, because a probe may end the run.
             self.set_history_complete(restart.is_none());
             if restart.is_some() {
-                // The reads so far become ordinary ones, since another round follows the restart.
-                self.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
-                front_end.reopen_history();
+                self.reopen_history(front_end);
             }
             if !probes_first {
                 let log = if restart.is_some() { ProbeLog::InHistory } else { ProbeLog::InTrace };
@@ -75,6 +81,12 @@ impl Phases {
             self.clients_finish(&participants.clients).await;
         }
         Some(driver.has_any_read())
+    }
+
+    /// Makes the final reads so far ordinary ones, since another round follows.
+    fn reopen_history(&self, front_end: &dyn ClusterFrontEnd) {
+        self.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
+        front_end.reopen_history();
     }
 
     /// Waits until the servers are ready, and then for the recovery time. Returns `None` if a node has failed.
