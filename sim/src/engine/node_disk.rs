@@ -113,7 +113,10 @@ impl WorldState {
         let is_full = |errno| os_error::from_linux(errno).kind() == std::io::ErrorKind::StorageFull;
         let is_harmful =
             |fault: &Fault| !matches!(fault, Fault::ShortRead | Fault::ShortWrite | Fault::Stall(_));
-        if event.fault.as_ref().is_some_and(is_harmful) || event.result.is_err_and(is_full) {
+        // A write that fills the disk returns a smaller count instead of an error.
+        let has_filled =
+            event.op == "write" && event.fault.is_none() && event.result.is_ok_and(|count| count < event.len);
+        if event.fault.as_ref().is_some_and(is_harmful) || event.result.is_err_and(is_full) || has_filled {
             self.nodes[node.index()].observed.had_disk_fault = true;
         }
         let result = event.result.unwrap_or_else(|errno| u64::MAX - u64::from(errno.unsigned_abs()));

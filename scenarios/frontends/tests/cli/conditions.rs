@@ -1,11 +1,14 @@
 //! Tests edition 3 of story files: its default faults, and the conditions that its seeds draw.
 
+use stormglass::sim::process::Program;
+
 use crate::Test;
-use crate::executables::story;
+use crate::executables::{run, story};
 use crate::shell::call;
 
 pub(crate) const TESTS: &[Test] = &[
     ("conditions::a_story_needs_no_list_of_faults", a_story_needs_no_list_of_faults),
+    ("conditions::a_full_disk_explains_an_exit", a_full_disk_explains_an_exit),
     ("conditions::the_rehearsal_names_the_faults_left_out", the_rehearsal_names_the_faults_left_out),
     ("conditions::a_wrong_condition_is_named", a_wrong_condition_is_named),
     ("conditions::faults_strike_during_the_setup", faults_strike_during_the_setup),
@@ -24,6 +27,23 @@ fn a_story_needs_no_list_of_faults() {
     let Some(folder) = story(SAVER, SAVES) else { return };
     let fuzz = call(folder.path(), "fuzz s.toml --from 0 --seeds 24 -v").code(0);
     fuzz.stdout("after an injected disk error").stdout("graceful stop").stdout("failed runs by fault-pace");
+}
+
+/// The disk fails no write here: it accepts only a part of one, or refuses to reserve space.
+fn a_full_disk_explains_an_exit() {
+    if let Err(why) = Program::new("/usr/bin/python3").find() {
+        return println!("SKIPPED: {why}");
+    }
+    let toml = format!(
+        "{SAVER}[faults]\nsequence = [{{ at = '1s', kind = 'full-disks', nodes = ['db'], for = '2s' }}]"
+    );
+    let writes =
+        r#"/usr/bin/python3 -S -c 'raise SystemExit(open("file", "ab", 0).write(bytes(4096)) < 4096)'"#;
+    for command in [writes, "fallocate --keep-size --length 1M file"] {
+        let server = format!("echo up; : >>file; while sleep 0.3; do {command} || exit 1; done");
+        let Some(ran) = run(&toml, &server) else { return };
+        ran.code(0).stdout("after an injected disk error");
+    }
 }
 
 fn the_rehearsal_names_the_faults_left_out() {

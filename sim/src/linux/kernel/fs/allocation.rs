@@ -139,10 +139,7 @@ impl Caller<'_> {
         if end > before.size && !keeps_size {
             self.set_length(file, end).await?;
         } else if end > before.size && reserves {
-            ensure(
-                with_disk_of(number, |disk| disk.free_bytes())?.is_none_or(|free| end - before.size <= free),
-                libc::ENOSPC,
-            )?;
+            disks::ensure_room(number, end - before.size)?;
         }
         change_attributes(number, |it| {
             it.allocated = if reserves { it.allocated.max(end) } else { it.allocated.min(start) }

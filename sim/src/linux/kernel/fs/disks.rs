@@ -55,6 +55,14 @@ pub(super) fn with_disk_of<R>(number: u64, act: impl FnOnce(&mut Disk) -> R) -> 
     with(of_inode(number), act)
 }
 
+/// Fails with ENOSPC unless the disk that has an inode can take more bytes. That counts as a disk fault of the caller.
+pub(super) fn ensure_room(number: u64, bytes: u64) -> Result<()> {
+    let fits = with_disk_of(number, |disk| disk.free_bytes())?.is_none_or(|free| bytes <= free);
+    let node = running_node();
+    with_world(|world| world.nodes[node.index()].observed.had_disk_fault |= !fits);
+    ensure(fits, libc::ENOSPC)
+}
+
 /// Searches the mount points of the running node, inner ones first.
 fn find_mount<R>(test: impl Fn(&MountPoint) -> Option<R>) -> Option<R> {
     let node = running_node();
