@@ -90,7 +90,7 @@ pub struct ParsedOp {
     pub operation: Operation,
 }
 
-/// Reads a line that has the JSON of an [`object`].
+/// Reads a line that has the JSON of an [`object()`].
 pub fn parse(line: &str) -> Result<ParsedOp, String> {
     let mut fields: Fields = serde_json::from_str(line).map_err(|error| error.to_string())?;
     let [client, called, returned, kind] =
