@@ -296,7 +296,11 @@ fn add_experiments(request: &RunRequest, rehearsal: &mut RunResult, perform: Per
         if request.shows_logs {
             eprintln!("stormglass: the rehearsal starts again, for a step that could harm the system");
         }
-        let step = if experiment == Experiment::CutOff { "a replica is cut off" } else { "large requests" };
+        let step = match experiment {
+            Experiment::CutOff => "a replica is cut off",
+            Experiment::LargeRequests => "large requests",
+            Experiment::Load { .. } => "ordinary requests",
+        };
         let found = perform(&RunRequest { pass: RunPass::experiment(experiment), ..request.clone() });
         *obstacle = obstacle.take().or(found.examination.obstacle);
         warnings.extend(found.examination.warnings);
