@@ -44,7 +44,8 @@ fn commands_are_awaited() {
     run(&toml, SERVER).unwrap().stdout("the action `drain` never runs");
 }
 
-/// A crash interrupts a command between its two steps, which leaves the state of `db1` different.
+/// `move` creates a file and later removes it. `db1` crashes in between, so only its state lists that file until the
+/// command is repeated.
 fn a_half_done_command_is_completed() {
     let half_done = |last_step: &str, server: &str| {
         let toml = format!(
@@ -56,14 +57,14 @@ fn a_half_done_command_is_completed() {
     };
     let Some(ran) = half_done("rm open", SERVER) else { return };
     ran.code(0).stdout("agreed only after the failed action `move` was repeated");
-    // The repetition leaves the difference, fails, or only stops the server that differs.
+    // The run still fails if the repeated command keeps the file, exits with an error, or just stops `db1`.
     let stops = "echo serving; until [ -e stop ]; do sleep 1; done";
     for last_step in ["true", "rm open; false", ": >stop"] {
         half_done(last_step, stops).unwrap().code(2).stdout("have the same state");
     }
 }
 
-/// The command that completes `move` also empties the store.
+/// `move` fails at first. Its repetition makes the replicas agree, but deletes all values, which the reads must notice.
 fn a_completed_command_must_keep_the_data() {
     let toml = "edition = 3\ndeadline = '10s'\n[[node]]\nname = 'db'\ncount = 2\nrun = 'sleep 9999'
         state = ['sh', '-c', 'echo files; ls open || true']\nstatic-state = true

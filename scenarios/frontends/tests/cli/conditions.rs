@@ -29,7 +29,8 @@ fn a_story_needs_no_list_of_faults() {
     fuzz.stdout("after an injected disk error").stdout("graceful stop").stdout("failed runs by fault-pace");
 }
 
-/// The disk fails no write here: it accepts only a part of one, or refuses to reserve space.
+/// A server may exit when its disk is full, even if it learns that from a short write or from `fallocate`, and no
+/// write returns ENOSPC.
 fn a_full_disk_explains_an_exit() {
     if let Err(why) = Program::new("/usr/bin/python3").find() {
         return println!("SKIPPED: {why}");

@@ -99,7 +99,8 @@ fn logs_show_faults_and_phases() {
     }
 }
 
-/// The third large value ends the server. Only the rehearsal's separate run for large requests sends that many.
+/// The server aborts at the third request with a large value. The rehearsal's main run sends fewer, so the crash
+/// happens in its separate run for large requests, and must still be reported.
 fn the_rehearsal_shows_a_late_crash() {
     let script = r#"[ $# = 0 ] && echo up && until [ -e full ]; do sleep 1; done && kill -ABRT $$
     while read -r op; do

@@ -138,6 +138,7 @@ pub(crate) struct RunningAction {
     was_struck: bool,
 }
 
+/// An action that has not succeeded on a server.
 #[derive(Clone, PartialEq)]
 pub(crate) struct ActionFailure {
     pub(crate) name: String,
@@ -168,7 +169,8 @@ pub(crate) struct Actions {
     confirmed: BTreeSet<String>,
     /// The pairs of action and server whose latest attempt has not succeeded.
     failures: Vec<ActionFailure>,
-    /// The pairs of action and target whose latest execution has failed or died, and may have stopped midway.
+    /// The actions that may have stopped midway, each with the server on which it was started: its latest execution
+    /// there failed, timed out or was killed. Unlike `failures`, this omits refusals and the other servers that it asked.
     pub(crate) half_done: Vec<ActionFailure>,
     /// For each server, the latest of its starts after which it was seen to be ready.
     pub(super) ready_starts: BTreeMap<NodeId, u64>,

@@ -116,7 +116,9 @@ pub enum RunPass {
     },
 }
 
-/// A part of the rehearsal that has a run of its own, since it may harm a correct system. A crash in it only warns.
+/// A step of the rehearsal that is executed in a separate run, because it may break even a correct system.
+///
+/// If a server crashes in that run, the user is told, but the test does not fail.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Experiment {
     /// Cuts a replica off, to see whether its state then differs.

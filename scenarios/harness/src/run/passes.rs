@@ -306,7 +306,7 @@ fn add_experiments(request: &RunRequest, rehearsal: &mut RunResult, perform: Per
         warnings.extend(found.examination.warnings);
         if let Some(crash) = found.failures.iter().find(|failure| is_of_server(failure)) {
             let answer = excerpt(crash.violation.witness.lines().next().unwrap_or(&crash.violation.claim));
-            // A correct server may exit when it loses its peers, or refuses a request.
+            // A plain exit gets no warning: a correct server may quit when it is cut off, or gets too large a request.
             if !matches!(crash.identity, FailureSignature::Exit { .. }) {
                 warnings.push(format!("in the rehearsal's step \"{step}\", {answer}"));
             }

@@ -40,7 +40,7 @@ struct HistoryState<M: Model> {
     recorder: Recorder<Operation<M::Input, M::Output>>,
     /// Whether a read was answered after a fault, or after a storm.
     has_read_after_fault: bool,
-    /// The maximum number of states that the checker may explore, if a cluster test has set it.
+    /// The maximum number of states that the checker may explore. Only cluster tests set it.
     budget: Option<u64>,
 }
 

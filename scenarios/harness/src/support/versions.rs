@@ -153,7 +153,7 @@ pub struct Edition {
     pub compares_load: bool,
     /// A replica whose state comes from another node keeps the test from passing, instead of causing a warning.
     pub(crate) needs_local_state: bool,
-    /// Before replicas count as different, the actions that may be half done are repeated.
+    /// If the replicas' states differ at the end, failed actions are run again, and the states are compared once more.
     pub(crate) completes_actions: bool,
     /// Failed assertions and crashes count although a script restarts the server, and native clients are awaited.
     pub counts_every_failure: bool,

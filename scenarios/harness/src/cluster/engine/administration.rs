@@ -74,7 +74,8 @@ impl Phases {
         }
     }
 
-    /// Repeats the actions that may be half done, as an operator would. Returns the names of those that succeed.
+    /// Runs each action again that has failed or was interrupted, as an operator would. Returns the names of those
+    /// that succeed this time.
     pub(super) async fn complete_actions(&self, participants: &Participants) -> BTreeSet<String> {
         let mut completed = BTreeSet::new();
         let half_done = self.faults.actions().half_done.clone();

@@ -26,8 +26,11 @@ struct ReplicaState {
 impl Phases {
     /// Waits until the replicas of each group agree. Returns whether they do.
     ///
-    /// A half-done action may explain a difference. If one can be completed, `read_again` repeats the final reads, and
-    /// if it returns true, the replicas are compared once more.
+    /// Replicas may differ only because a fault interrupted an action, such as a resynchronisation. From edition 3 on,
+    /// such actions are therefore run again, and the replicas are compared a second time if one succeeds.
+    ///
+    /// `read_again` is called before that second comparison. It repeats the final reads, since the action may have
+    /// destroyed data, and returns false if it could not. Tests without final reads just return true.
     pub(super) async fn converge(
         &self,
         participants: &Participants,
@@ -40,7 +43,7 @@ impl Phases {
                 || participants.servers.iter().filter(|server| self.must_agree(server.as_ref())).count();
             let compared_before = compared();
             let completed = self.complete_actions(participants).await;
-            // An action that stops the replica that differs has repaired nothing.
+            // Stopped servers are not compared, so the counts must match: stopping the odd replica is no repair.
             if !completed.is_empty()
                 && read_again().await
                 && self.disagreements(participants).await.is_empty()

@@ -33,7 +33,7 @@ impl Phases {
         // but the history lacks, and the checks may shut the servers down.
         let probes_first = front_end.has_final_checks();
         let read_again = async || {
-            // Another round would hide the reads that are already invalid.
+            // The check looks only at each client's last reads, so another round could hide a violation in this one.
             if !front_end.is_history_valid() || self.recover(participants).await.is_none() {
                 return false;
             }
@@ -83,7 +83,7 @@ impl Phases {
         Some(driver.has_any_read())
     }
 
-    /// Makes the final reads so far ordinary ones, since another round follows.
+    /// Prepares the history for another round of final reads. Those already made then count as ordinary reads.
     fn reopen_history(&self, front_end: &dyn ClusterFrontEnd) {
         self.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
         front_end.reopen_history();

@@ -55,7 +55,9 @@ pub(super) fn with_disk_of<R>(number: u64, act: impl FnOnce(&mut Disk) -> R) -> 
     with(of_inode(number), act)
 }
 
-/// Fails with ENOSPC unless the disk that has an inode can take more bytes. That counts as a disk fault of the caller.
+/// Fails with ENOSPC if the disk that holds the inode `number` has less than `bytes` free.
+///
+/// A failure marks the running node as having had a disk fault, which excuses a later exit of its program.
 pub(super) fn ensure_room(number: u64, bytes: u64) -> Result<()> {
     let fits = with_disk_of(number, |disk| disk.free_bytes())?.is_none_or(|free| bytes <= free);
     let node = running_node();
