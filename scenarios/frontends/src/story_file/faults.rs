@@ -20,6 +20,7 @@ pub(super) struct Storm {
     /// The time between its end and the final clients.
     pub(super) recovery: Duration,
     pub(super) kinds: Vec<Kind>,
+    except: Vec<Kind>,
     max_down: usize,
     pub(super) max_actions: usize,
     spared_files: Option<&'static [&'static str]>,
@@ -86,6 +87,7 @@ impl Storm {
             lasts: value(&faults.storm).map_or(DEFAULT_STORM, |time| time.0),
             recovery: faults.recovery.map_or(RECOVERY, |time| time.0),
             kinds: participants.default_kinds(file),
+            except: faults.except.iter().flat_map(|kinds| kinds.get_ref().clone()).collect(),
             max_down: value(&faults.max_down).unwrap_or(1),
             max_actions: value(&faults.max_actions).unwrap_or(1),
             minority_stays_down: participants.final_outage(file, faults)?,
@@ -97,8 +99,11 @@ impl Storm {
                 && faults.after.is_none()
                 && faults.sequence.is_none(),
         };
+        let removals = storm.except.iter().copied().fold(Weather::default(), Weather::without);
+        storm.kinds.retain(|kind| !removals.rules_out_default(*kind));
         if let Some(kinds) = &faults.kinds {
             storm.kinds.clone_from(kinds.get_ref());
+            storm.kinds.retain(|kind| !removals.has_removed(*kind));
             storm
                 .kinds
                 .iter()
@@ -106,8 +111,9 @@ impl Storm {
                 .map_err(|why| StoryFileError::at(kinds, why))?;
         }
         if let Some(steps) = &faults.sequence {
-            let why = "a `sequence` has all the faults and ends with the last, so leave out `kinds`, `storm` and `max-down`";
+            let why = "a `sequence` has all the faults and ends with the last, so leave out `kinds`, `except`, `storm` and `max-down`";
             forbid(faults.kinds.as_ref(), why)
+                .and(forbid(faults.except.as_ref(), why))
                 .and(forbid(faults.storm.as_ref(), why))
                 .and(forbid(faults.max_down.as_ref(), why))?;
             storm.sequence =
@@ -139,6 +145,7 @@ impl Storm {
     pub(super) fn weather(&self, from: Duration) -> Weather {
         let lasts = self.lasts - from;
         let weather = self.kinds.iter().copied().fold(Weather::lasting(lasts, lasts), Weather::with);
+        let weather = self.except.iter().copied().fold(weather, Weather::without);
         let weather =
             self.spared_files.into_iter().fold(weather, Weather::spared_files).may_stretch(self.may_stretch);
         self.minority_stays_down

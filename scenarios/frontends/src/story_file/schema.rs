@@ -238,6 +238,8 @@ pub(super) enum Phase {
 pub(super) struct Faults {
     /// The kinds of faults from which each seed chooses.
     pub(super) kinds: Option<Spanned<Vec<Kind>>>,
+    /// The kinds of faults that the story leaves out on purpose.
+    pub(super) except: Option<Spanned<Vec<Kind>>>,
     /// The duration of the storm, the phase in which faults are injected.
     pub(super) storm: Option<Spanned<Time>>,
     /// The delay between the start of the clients and the start of the storm.

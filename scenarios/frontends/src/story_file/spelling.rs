@@ -74,8 +74,8 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
             ("memory", _) => normalize_size(value)?,
             ("application" | "per" | "workarounds" | "endless" | "try-others", _) => string_to_list(value),
             ("kind", _) => hyphenate_kind(value),
-            ("kinds", DeValue::Array(kinds)) => kinds.iter_mut().for_each(hyphenate_kind),
-            ("kinds", _) => {
+            ("kinds" | "except", DeValue::Array(kinds)) => kinds.iter_mut().for_each(hyphenate_kind),
+            ("kinds" | "except", _) => {
                 hyphenate_kind(value);
                 string_to_list(value);
             }

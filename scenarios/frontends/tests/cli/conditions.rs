@@ -10,6 +10,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("conditions::a_story_needs_no_list_of_faults", a_story_needs_no_list_of_faults),
     ("conditions::a_full_disk_explains_an_exit", a_full_disk_explains_an_exit),
     ("conditions::the_rehearsal_names_the_faults_left_out", the_rehearsal_names_the_faults_left_out),
+    ("conditions::except_leaves_out_kinds", except_leaves_out_kinds),
+    ("conditions::a_failed_sync_is_named_with_the_way_out", a_failed_sync_is_named_with_the_way_out),
     ("conditions::a_wrong_condition_is_named", a_wrong_condition_is_named),
     ("conditions::faults_strike_during_the_setup", faults_strike_during_the_setup),
     (
@@ -54,6 +56,55 @@ fn the_rehearsal_names_the_faults_left_out() {
     call(folder.path(), "rehearse s.toml")
         .code(0)
         .stdout("default faults: crash-points, restarts, full-disks");
+}
+
+fn except_leaves_out_kinds() {
+    // Returns the kinds that a run was allowed to have, and the output of the rehearsal.
+    let allowed_by = |faults: &str| {
+        let folder = story(&format!("{SAVER}[faults]\n{faults}"), SAVES)?;
+        let run = call(folder.path(), "run s.toml --seed 1 --json");
+        let run: serde_json::Value = serde_json::from_str(&run.out).expect("JSON");
+        let kinds = run["tested"]["exercised"]["faults"].as_object().expect("kinds").keys().cloned();
+        let rehearsal = call(folder.path(), "rehearse s.toml").code(0);
+        Some((kinds.collect::<Vec<_>>().join(" "), rehearsal.out))
+    };
+    let Some((kinds, rehearsal)) = allowed_by("except = ['disks', 'power_losses']") else { return };
+    assert_eq!(kinds, "crash-points crashes full-disks links partitions pauses resets restarts slow-nodes");
+    assert!(!rehearsal.contains("leaves out"), "{rehearsal}");
+
+    let Some((kinds, rehearsal)) = allowed_by("except = 'crashes'") else { return };
+    assert_eq!(kinds, "links partitions pauses power-losses resets slow-nodes stalls");
+    assert!(!rehearsal.contains("leaves out"), "{rehearsal}");
+
+    let listed = "kinds = ['crashes', 'disks']\nexcept = ['sync-errors', 'links']";
+    let Some((kinds, rehearsal)) = allowed_by(listed) else { return };
+    assert_eq!(kinds, "crashes read-errors stalls write-errors");
+    assert!(rehearsal.contains("faults: partitions,") && !rehearsal.contains("sync-errors"), "{rehearsal}");
+
+    let fixed = "except = ['links']\nsequence = [{ at = '1s', kind = 'resets', nodes = ['db'] }]";
+    let Some(folder) = story(&format!("{SAVER}[faults]\n{fixed}"), SAVES) else { return };
+    call(folder.path(), "list s.toml").code(64).stderr("s.toml:7: a `sequence` has all the faults");
+}
+
+fn a_failed_sync_is_named_with_the_way_out() {
+    // Before edition 3, a server must not exit at a disk error. This one ignores all but failed syncs.
+    let toml = SAVER.replace("= 3", "= 2") + "[faults]\nkinds = ['sync-errors', 'write-errors']\n";
+    let server = ": >>file; echo up; while sleep 0.3; do echo data >>file; sync file || exit 1; done";
+    let Some(folder) = story(&toml, server) else { return };
+    let fuzz = "fuzz s.toml --from 0 --seeds 8 --jobs 1 --fail-fast";
+    call(folder.path(), fuzz).code(1).stdout("disk errors: the run had a failed sync (sync-errors)");
+
+    let findings = std::fs::read_dir(folder.path().join("findings")).unwrap();
+    let mut names = findings.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let finding = names.find(|name| name.ends_with(".json")).expect("a finding");
+    let edit = "except = [\"sync-errors\"]";
+    call(folder.path(), &format!("shrink findings/{finding} --budget 60 --jobs 1"))
+        .stdout("shrinking could not remove a failed sync (sync-errors)\n")
+        .stdout("many stores do not survive a failed sync")
+        .stdout(edit);
+
+    let Some(folder) = story(&(toml + edit), server) else { return };
+    call(folder.path(), fuzz).code(0);
 }
 
 fn a_wrong_condition_is_named() {

@@ -138,8 +138,8 @@ fn sequence_text(outcome: &RunResult) -> String {
     }
     let entries = String::from_iter(outcome.faults.iter().map(|fault| format!("  {},\n", fault.to_toml())));
     format!(
-        "\n# For [faults], in place of `kinds`, `storm` and `max-down`. It lacks crash points and faults of\n\
-         # single messages and blocks, so confirm with `fuzz` that it fails before you fix the bug.\n\
+        "\n# For [faults], in place of `kinds`, `except`, `storm` and `max-down`. It lacks crash points and faults\n\
+         # of single messages and blocks, so confirm with `fuzz` that it fails before you fix the bug.\n\
          sequence = [\n{entries}]"
     )
 }

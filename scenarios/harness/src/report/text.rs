@@ -89,6 +89,7 @@ fn evidence(outcome: &RunResult) -> Vec<String> {
     }
     lines.extend(other_failures(outcome).map(|title| format!("also: {title}")));
     lines.extend(super::file_system_line(outcome));
+    lines.extend(super::disk_error_lines(outcome));
     lines
 }
 

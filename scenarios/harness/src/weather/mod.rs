@@ -65,8 +65,10 @@ pub struct Weather {
     pub(crate) lasts: (Duration, Duration),
     /// One bit for each [`Kind`].
     kinds: u32,
-    /// The kinds that the test has removed, if it began with the default ones, which depend on the edition.
-    removed_defaults: Option<u32>,
+    /// One bit for each kind that the test has removed on purpose.
+    removed: u32,
+    /// Whether the test began with the default kinds, which depend on the edition.
+    has_defaults: bool,
     /// Whether the test has not chosen the duration, so that a seed may stretch it.
     pub(crate) may_stretch: bool,
     /// Whether clock faults may stop a clock.
@@ -87,7 +89,7 @@ impl Default for Weather {
     fn default() -> Weather {
         let weather =
             DEFAULT_KINDS.into_iter().fold(Weather::lasting(DEFAULT_STORM, DEFAULT_STORM), Weather::with);
-        Weather { removed_defaults: Some(0), may_stretch: true, ..weather }
+        Weather { has_defaults: true, may_stretch: true, ..weather }
     }
 }
 
@@ -97,7 +99,8 @@ impl Weather {
         Weather {
             lasts: (min, max),
             kinds: 0,
-            removed_defaults: None,
+            removed: 0,
+            has_defaults: false,
             may_stretch: false,
             freezes: false,
             every_kind: false,
@@ -111,22 +114,31 @@ impl Weather {
 
     /// Adds the `DURABLE_KINDS` that the test has not removed, if it has the default weather and edition 3 or later.
     pub(crate) fn in_edition(self, edition: Edition) -> Weather {
-        let removed = match self.removed_defaults {
-            Some(removed) if edition.has_all_faults => removed,
-            _ => return self,
-        };
-        let is_removed = |kind: Kind| removed & bit(kind) != 0;
-        // A server that must not crash must not be restarted for another reason either.
-        let restarts = |kind: Kind| matches!(kind, Kind::CrashPoints | Kind::Restarts) || kind.fails_disk();
-        let is_wanted = |kind: &Kind| !(is_removed(*kind) || is_removed(Kind::Crashes) && restarts(*kind));
-        DURABLE_KINDS.into_iter().filter(is_wanted).fold(self, Weather::with)
+        if !self.has_defaults || !edition.has_all_faults {
+            return self;
+        }
+        DURABLE_KINDS.into_iter().filter(|kind| !self.rules_out_default(*kind)).fold(self, Weather::with)
     }
 
-    /// Returns the default kinds of edition 3 that this weather lacks, if the test has listed its kinds itself.
+    /// Returns whether the test has removed this kind with [`without`](Weather::without).
+    #[doc(hidden)]
+    pub fn has_removed(&self, kind: Kind) -> bool {
+        self.removed & bit(kind) != 0
+    }
+
+    /// Returns whether the kinds that the test has removed also take this one from the defaults.
+    #[doc(hidden)]
+    pub fn rules_out_default(&self, kind: Kind) -> bool {
+        // A server that must not crash must not be restarted for another reason either.
+        let restarts = matches!(kind, Kind::CrashPoints | Kind::Restarts) || kind.fails_disk();
+        self.has_removed(kind) || restarts && self.has_removed(Kind::Crashes)
+    }
+
+    /// Returns the default kinds of edition 3 that a test which lists its kinds has neither listed nor removed.
     #[doc(hidden)]
     pub fn left_out(&self) -> Vec<Kind> {
-        let is_list = self.removed_defaults.is_none();
-        DURABLE_KINDS.into_iter().filter(|kind| is_list && !self.has(*kind)).collect()
+        let is_left_out = |kind: &Kind| !self.has(*kind) && !self.rules_out_default(*kind);
+        DURABLE_KINDS.into_iter().filter(|kind| !self.has_defaults && is_left_out(kind)).collect()
     }
 
     /// Sets whether a seed may stretch the storm.
@@ -174,13 +186,16 @@ impl Weather {
         }
     }
 
-    /// Removes a kind of fault, as in `Weather::default().without(Kind::PowerLosses)`.
+    /// Removes a kind of fault, as in `Weather::default().without(Kind::SyncErrors)`. This is `except` of story files.
+    ///
+    /// The warning about default kinds that a test leaves out does not name such a kind. Without `Crashes`, the default
+    /// also lacks the other kinds that lead to a restart: crash points, graceful restarts and disk errors.
     pub fn without(self, kind: Kind) -> Weather {
         match kind {
             Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::without),
             _ => Weather {
                 kinds: self.kinds & !bit(kind),
-                removed_defaults: self.removed_defaults.map(|removed| removed | bit(kind)),
+                removed: self.removed | bit(kind),
                 freezes: self.freezes && kind != Kind::Clocks,
                 ..self
             },
@@ -202,7 +217,7 @@ impl Weather {
             Kind::Delays => self.has(Kind::SlowNodes),
             _ => false,
         };
-        (self.has(kind) || is_included) && (self.max_down > 0 || !kind.is_outage())
+        (self.has(kind) || is_included && !self.has_removed(kind)) && (self.max_down > 0 || !kind.is_outage())
     }
 
     /// Returns whether a fault that another run has recorded is allowed here. Crash points are recorded as crashes.
@@ -212,7 +227,7 @@ impl Weather {
 
     /// Returns whether a thread may be held at a log line. That acts like both a disk stall and a pause.
     pub(crate) fn allows_holds_at_lines(&self) -> bool {
-        self.has(Kind::Holds) || self.has(Kind::Stalls) && self.has(Kind::Pauses)
+        self.has(Kind::Holds) || self.has(Kind::Stalls) && self.has(Kind::Pauses) && self.allows(Kind::Holds)
     }
 
     /// Returns those of the kinds that it `allows`, in their order and with their repetitions.
@@ -309,5 +324,26 @@ impl Weather {
     #[deprecated(since = "0.2.0", note = "renamed to `max_down`")]
     pub fn most_down(self, servers: usize) -> Weather {
         self.max_down(servers)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_kind_that_was_removed_on_purpose_is_not_reported_as_left_out() {
+        let listed = Weather::lasting(DEFAULT_STORM, DEFAULT_STORM).crashes();
+        assert!(listed.left_out().contains(&Kind::SyncErrors));
+        let left_out = listed.without(Kind::SyncErrors).left_out();
+        assert!(!left_out.contains(&Kind::SyncErrors) && left_out.contains(&Kind::WriteErrors));
+    }
+
+    #[test]
+    fn a_kind_that_another_includes_can_be_removed() {
+        let weather = Weather::default().disks().pauses();
+        assert!(weather.allows(Kind::Holds) && weather.allows_holds_at_lines());
+        let weather = weather.without(Kind::Holds);
+        assert!(!weather.allows(Kind::Holds) && !weather.allows_holds_at_lines());
     }
 }

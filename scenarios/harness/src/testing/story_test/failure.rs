@@ -51,6 +51,7 @@ impl FailedRun {
         // Prefer to replay the file, since the seed alone would give the original run and shrink it again.
         let replay = self.replay_of_file(settings).unwrap_or(by_seed);
         lines.extend(report::file_system_line(&self.outcome));
+        lines.extend(report::disk_error_lines(&self.outcome));
         lines.extend(self.explain(settings, &replay)?);
         lines.push(format!("replay:  {replay}"));
         lines.extend(kept_line);
