@@ -290,9 +290,8 @@ impl DiskOperation {
         Some(match request {
             _ if request.syncs() => DiskOperation::Sync,
             Request::Change(Change::Open(..)) => return None,
-            Request::Change(Change::Write(..) | Change::WriteAll(..) | Change::Append(..)) => {
-                DiskOperation::Write
-            }
+            Request::Change(Change::Write(..) | Change::WriteAll(..) | Change::Append(..))
+            | Request::Write(_) => DiskOperation::Write,
             Request::Change(Change::SetLen(..)) => DiskOperation::Truncate,
             Request::Change(Change::Rename(..)) | Request::Exchange { .. } => DiskOperation::Rename,
             Request::Change(Change::RemoveFile(_) | Change::RemoveDir(_)) => DiskOperation::Remove,

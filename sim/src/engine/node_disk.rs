@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::NodeId;
 use crate::engine::trace::code;
 use crate::engine::{CONTEXT, WorldState, fenced_error};
-use crate::model::disk::{Disk, DiskConfig, DiskEvent, Draw, Fault};
+use crate::model::disk::{Disk, DiskConfig, DiskEvent, Draw, Errno, Fault};
 use crate::model::link::Latency;
 use crate::model::os_error;
 use crate::model::random::{Chance, DecisionKind, Ratio, StreamId, StreamName, mix};
@@ -110,13 +110,17 @@ impl WorldState {
                 self.activity.disk_faults.push(kind);
             }
         }
-        let is_full = |errno| os_error::from_linux(errno).kind() == std::io::ErrorKind::StorageFull;
+        // A sync can report an EIO whose fault struck before the node last started.
+        let is_disk_error = |errno| errno == Errno::NoSpace as i32 || errno == Errno::Io as i32;
         let is_harmful =
             |fault: &Fault| !matches!(fault, Fault::ShortRead | Fault::ShortWrite | Fault::Stall(_));
         // A write that fills the disk returns a smaller count instead of an error.
         let has_filled =
             event.op == "write" && event.fault.is_none() && event.result.is_ok_and(|count| count < event.len);
-        if event.fault.as_ref().is_some_and(is_harmful) || event.result.is_err_and(is_full) || has_filled {
+        if event.fault.as_ref().is_some_and(is_harmful)
+            || event.result.is_err_and(is_disk_error)
+            || has_filled
+        {
             self.nodes[node.index()].observed.had_disk_fault = true;
         }
         let result = event.result.unwrap_or_else(|errno| u64::MAX - u64::from(errno.unsigned_abs()));

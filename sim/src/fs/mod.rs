@@ -40,13 +40,16 @@
 //! ([`Fault`]). No protocol survives them on all copies of its data; [`Disk::protect`] exempts a disk.
 //!
 //! *Failing operations* violate no guarantee, because they return an error, but programs often handle them
-//! wrongly: EIO, ENOSPC at any byte, short reads and writes, stalls, and an fsync that fails once and marks
-//! its dirty pages clean, so that the next one succeeds although data was lost.
+//! wrongly: EIO, ENOSPC, short reads and writes, stalls, and an fsync that marks its dirty pages clean. That
+//! fails once for each open handle of the file, and the next one succeeds although data was lost. As on Linux, a
+//! write that fails, is short or is interrupted by a crash ends between two blocks.
+//!
+//! *A full disk* ([`Disk::leave_blocks`]) refuses whatever needs another block. A hole occupies none.
 //!
 //! # Not simulated
 //! This module has no links, permissions, timestamps, memory maps, file locks or flags such as `O_SYNC`; processes and
-//! executables get those from the simulated kernel. No node has block allocation (bit rot never affects the file system's own
-//! metadata, and a full disk still accepts directory entries) or a drive's queue and bandwidth (each
+//! executables get those from the simulated kernel. No node has blocks of metadata (bit rot never affects
+//! them, and a full disk still accepts directory entries) or a drive's queue and bandwidth (each
 //! operation has its own latency). Except on ext4, the page cache only writes back by itself if
 //! [`DiskConfig::write_back`] is
 //! set, and only drops clean pages on request ([`Disk::drop_caches`]).

@@ -10,7 +10,7 @@ use super::World;
 use crate::NodeId;
 use crate::engine::containers::MountPoint;
 use crate::engine::{with_shared_world, with_world};
-use crate::model::disk::{Calm, Disk, FileSystem, OpenOptions, Request};
+use crate::model::disk::{Calm, Disk, FileSystem, OpenOptions, Request, Volume};
 use crate::model::random::{mix, scale};
 
 /// A way in which a file on a disk is damaged.
@@ -128,10 +128,14 @@ impl World {
     }
 }
 
-/// Adds the files below a directory.
+/// Adds the files below a directory, except those in memory.
 fn list(disk: &mut Disk, directory: &Path, is_data: &dyn Fn(&Path) -> bool, files: &mut Vec<Used>) {
     for entry in disk.read_dir(directory, &mut Calm).unwrap_or_default() {
         let path = directory.join(entry.name);
+        let inode = disk.number(&path).ok().and_then(|number| disk.inode(number));
+        if inode.is_some_and(|it| it.attributes.volume == Volume::Memory) {
+            continue;
+        }
         if entry.is_dir {
             list(disk, &path, is_data, files);
         } else if is_data(&path)

@@ -3,11 +3,12 @@
 use std::future::Future;
 use std::os::unix::process::ExitStatusExt;
 use std::panic::AssertUnwindSafe;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Output, Stdio};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use std::{env, fs};
+use std::{env, fs, io};
 
+use stormglass_sim::fs::Disk;
 use stormglass_sim::process::{Program, check_tracing};
 use stormglass_sim::{Config, Seed, Sim, World, guard, time};
 
@@ -57,14 +58,26 @@ fn arguments(probe: Probe) -> [&'static str; 3] {
 
 /// Runs a probe on Linux itself, in an empty folder.
 pub(crate) fn machine(probe: Probe) -> Vec<String> {
-    let folder = tempfile::tempdir().expect("a scratch folder");
-    let mut command = Command::new(env::current_exe().expect("the path of the program"));
-    command.args(arguments(probe)).env(SERVE, "machine").current_dir(&folder);
+    machine_behind(&[], probe)
+}
+
+/// Runs a command to its end.
+pub(crate) fn output(command: &mut Command) -> io::Result<Output> {
     let child = {
         let _alone = alone();
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
     };
-    let output = child.and_then(|child| child.wait_with_output()).expect("the program runs");
+    child?.wait_with_output()
+}
+
+/// Runs a probe on Linux itself, with the words of `launcher` before its command.
+pub(crate) fn machine_behind(launcher: &[&str], probe: Probe) -> Vec<String> {
+    let folder = tempfile::tempdir().expect("a scratch folder");
+    let program = env::current_exe().expect("the path of the program");
+    let mut words = launcher.iter().map(AsRef::as_ref).chain([program.as_os_str()]);
+    let mut command = Command::new(words.next().expect("a program"));
+    command.args(words).args(arguments(probe)).env(SERVE, "machine").current_dir(&folder);
+    let output = output(&mut command).expect("the program runs");
     let text = String::from_utf8_lossy(&output.stdout);
     let said = text.lines().filter_map(|line| line.strip_prefix(PREFIX)).map(str::to_owned);
     let failure = format!("{}: {:?}", output.status, String::from_utf8_lossy(&output.stderr));
@@ -79,20 +92,30 @@ pub(crate) struct Run {
 
 /// Runs a probe as a linked process and, if the host allows tracing, as an executable.
 pub(crate) fn worlds(probe: Probe) -> Vec<Run> {
-    [Run { entrance: "a linked process", lines: linked(probe, 1) }].into_iter().chain(traced(probe)).collect()
+    worlds_with(probe, |_| {})
+}
+
+/// Does the same on a disk that `prepare` has set up.
+pub(crate) fn worlds_with(probe: Probe, prepare: fn(&mut Disk)) -> Vec<Run> {
+    let linked = Run { entrance: "a linked process", lines: linked_with(probe, 1, prepare) };
+    [linked].into_iter().chain(traced_with(probe, prepare)).collect()
 }
 
 /// Runs a probe as an executable, if the host allows it.
 pub(crate) fn traced(probe: Probe) -> Vec<Run> {
+    traced_with(probe, |_| {})
+}
+
+fn traced_with(probe: Probe, prepare: fn(&mut Disk)) -> Vec<Run> {
     static CAN_TRACE: LazyLock<bool> = LazyLock::new(|| {
         let _alone = alone();
         check_tracing().inspect_err(|why| skip("the probes as executables", why)).is_ok()
     });
-    Vec::from_iter(CAN_TRACE.then(|| Run { entrance: "an executable", lines: executable(probe, 1) }))
+    Vec::from_iter(CAN_TRACE.then(|| Run { entrance: "an executable", lines: executable(probe, 1, prepare) }))
 }
 
 /// Runs a probe as an executable in a world, in an empty folder.
-fn executable(probe: Probe, seed: u64) -> Vec<String> {
+fn executable(probe: Probe, seed: u64, prepare: fn(&mut Disk)) -> Vec<String> {
     let mut program = Program::new(env::current_exe().expect("the path of the program"));
     for (name, value) in env::vars_os().filter(|(name, _)| name == SEQUENCES) {
         program = program.env(name, value);
@@ -106,19 +129,26 @@ fn executable(probe: Probe, seed: u64) -> Vec<String> {
                 .into_iter()
                 .for_each(|it| said.push(it.to_owned()));
         });
-        world.wait(world.exec("node", program)).await;
+        let node = world.exec("node", program);
+        world.disk(node, prepare);
+        world.wait(node).await;
         world.errors().into_iter().for_each(|error| lines.push(error));
     })
 }
 
 /// Runs a probe as a process that is linked into the test, in an empty folder.
 pub(crate) fn linked(probe: Probe, seed: u64) -> Vec<String> {
+    linked_with(probe, seed, |_| {})
+}
+
+fn linked_with(probe: Probe, seed: u64, prepare: fn(&mut Disk)) -> Vec<String> {
     in_world(seed, |world, lines| async move {
         let said = lines.clone();
         let node = world.process("node", move || {
             fs::create_dir("/scratch").and_then(|()| env::set_current_dir("/scratch")).expect("a folder");
             probe.run(&said.transcript());
         });
+        world.disk(node, prepare);
         for doubling in 0..20 {
             if world.is_up(node) {
                 time::sleep(Duration::from_millis(10 << doubling)).await;

@@ -86,3 +86,32 @@ fn a_retry_succeeds_unless_the_test_has_chosen_ext4() {
         });
     }
 }
+
+#[test]
+fn each_open_file_description_reports_the_failure_once() {
+    with_failed_sync(None, || {
+        let (reader, waiter) = (File::open("f")?, File::open("f")?);
+        let (duplicate, directory) = (reader.try_clone()?, File::open("/")?);
+        overwrite()?;
+        assert!(reader.sync_all().is_err() && duplicate.sync_all().is_ok());
+        File::open("f")?.sync_all()?;
+        // SAFETY: these calls take no pointers.
+        let call_twice = || unsafe {
+            let wait = || libc::sync_file_range(waiter.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WAIT_AFTER);
+            [wait(), wait(), libc::syncfs(directory.as_raw_fd()), libc::syncfs(directory.as_raw_fd())]
+        };
+        assert_eq!(call_twice(), [-1, 0, -1, 0]);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_failure_that_no_call_has_reported_reaches_a_later_description() {
+    with_failed_sync(None, || {
+        fs::write("f", "new")?;
+        // SAFETY: `sync` takes no arguments.
+        assert_eq!(unsafe { libc::syscall(libc::SYS_sync) }, 0);
+        assert!(File::open("f")?.sync_all().is_err());
+        File::open("f")?.sync_all()
+    });
+}

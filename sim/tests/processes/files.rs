@@ -2,6 +2,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::os::fd::FromRawFd;
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
@@ -193,6 +194,58 @@ fn a_write_that_returns_an_error_has_written_nothing() {
             assert!(!world.is_up(node) && world.errors().is_empty());
         });
         assert!(result.is_ok(), "{seed}: {result:?}");
+    }
+}
+
+#[test]
+fn files_in_memory_have_neither_the_faults_nor_the_space_of_the_disk() {
+    let result = run(1, |world| async move {
+        let node = world.process("node", || {
+            // SAFETY: the name is valid, and nothing else owns the new descriptor.
+            let memfd = unsafe { File::from_raw_fd(libc::memfd_create(c"buffer".as_ptr(), 0)) };
+            fs::create_dir("/dev/shm/folder")?;
+            for file in [memfd, File::create_new("/dev/shm/folder/file")?] {
+                file.set_len(5)?;
+                file.write_all_at(&[1; 9000], 0)?;
+                file.sync_all()?;
+                file.read_exact_at(&mut [0; 9000], 0)?;
+            }
+            assert_eq!(fs::read_dir("/dev/shm/folder")?.count(), 1);
+            assert!(free_blocks(c"/dev/shm") > 0);
+            fs::remove_file("/dev/shm/folder/file")
+        });
+        world.disk(node, |disk| {
+            for fault in [Fault::ReadError, Fault::WriteError, Fault::SyncError, Fault::NoSpace] {
+                disk.fault(FaultRule::new(fault));
+            }
+            disk.leave_blocks(Some(0));
+            disk.stall(0, Duration::from_secs(9));
+        });
+        assert!(world.wait(node).await.is_success(), "{:?}", world.errors());
+        assert!(world.now() < Duration::from_secs(1) && !world.had_disk_fault(node));
+    });
+    assert!(result.is_ok(), "{result:?}");
+}
+
+fn free_blocks(path: &std::ffi::CStr) -> u64 {
+    // SAFETY: the path is valid, and zero is valid for all fields.
+    unsafe {
+        let mut status: libc::statvfs = std::mem::zeroed();
+        assert_eq!(libc::statvfs(path.as_ptr(), &raw mut status), 0);
+        status.f_bavail
+    }
+}
+
+#[test]
+fn seeing_a_full_disk_counts_as_a_disk_fault() {
+    for (room, is_full) in [(4096, true), (1 << 30, false)] {
+        let result = run(1, move |world| async move {
+            let node = world.process("node", move || assert_eq!(free_blocks(c"/"), room / 4096));
+            world.disk(node, |disk| disk.leave_room(room));
+            assert!(world.wait(node).await.is_success());
+            assert_eq!(world.had_disk_fault(node), is_full);
+        });
+        assert!(result.is_ok(), "{result:?}");
     }
 }
 

@@ -41,8 +41,8 @@ fn a_full_disk_explains_an_exit() {
         "{SAVER}[faults]\nsequence = [{{ at = '1s', kind = 'full-disks', nodes = ['db'], for = '2s' }}]"
     );
     let writes =
-        r#"/usr/bin/python3 -S -c 'raise SystemExit(open("file", "ab", 0).write(bytes(4096)) < 4096)'"#;
-    for command in [writes, "fallocate --keep-size --length 1M file"] {
+        r#"/usr/bin/python3 -S -c 'raise SystemExit(open("file", "ab", 0).write(bytes(5000)) < 5000)'"#;
+    for command in [writes, "n=$((n + 1)); fallocate --keep-size --length ${n}M file"] {
         let server = format!("echo up; : >>file; while sleep 0.3; do {command} || exit 1; done");
         let Some(ran) = run(&toml, &server) else { return };
         ran.code(0).stdout("after an injected disk error");

@@ -32,8 +32,8 @@ pub(super) enum Effect {
     Clock(NodeId, ClockFault),
     /// The disk does not answer until this time.
     Stalled(NodeId, Duration),
-    /// The disk has room for these bytes.
-    Full(NodeId, u64),
+    /// The disk has no free block.
+    Full(NodeId),
     SlowDisk(NodeId, Duration),
     /// The link stays cut, and heals when this effect ends. `ActiveEffects::cut` makes the cut itself.
     Cut([NodeId; 2]),
@@ -49,7 +49,7 @@ impl Effect {
         use Effect::*;
         match [self, other] {
             [Stalled(one, _), Stalled(other, _)]
-            | [Full(one, _), Full(other, _)]
+            | [Full(one), Full(other)]
             | [SlowDisk(one, _), SlowDisk(other, _)] => one == other,
             [SlowLink(one, _), SlowLink(other, _)] => one == other,
             [Clock(one, x), Clock(other, y)] => one == other && discriminant(&x) == discriminant(&y),
@@ -75,7 +75,6 @@ pub(crate) struct ActiveEffects {
     faults: RefCell<BTreeMap<u64, Vec<Effect>>>,
     next_fault: Cell<u64>,
     /// The settings that effects have replaced.
-    capacities: RefCell<BTreeMap<NodeId, Option<u64>>>,
     sync_latencies: RefCell<BTreeMap<NodeId, Latency>>,
     link_latencies: RefCell<BTreeMap<[NodeId; 2], Latency>>,
 }
@@ -201,10 +200,7 @@ impl ActiveEffects {
                 }
                 world.link(from, to, config);
             }
-            Effect::Full(node, room) => world.disk(node, |disk| {
-                self.capacities.borrow_mut().entry(node).or_insert(disk.config().capacity);
-                disk.leave_room(room);
-            }),
+            Effect::Full(node) => world.disk(node, |disk| disk.leave_blocks(Some(0))),
             Effect::SlowDisk(node, delay) => world.disk(node, |disk| {
                 self.sync_latencies.borrow_mut().entry(node).or_insert(disk.config().sync);
                 disk.configure(|config| config.sync = Latency::Constant(delay));
@@ -234,11 +230,7 @@ impl ActiveEffects {
             Effect::Clock(node, _) => world.skew(node, ClockFault::Offset(0)),
             Effect::Lossy(link, Loss(_)) => self.apply(world, Effect::Lossy(link, Loss(Ratio::ZERO))),
             Effect::Lossy(link, _) => self.apply(world, Effect::Lossy(link, Copies(Ratio::ZERO))),
-            Effect::Full(node, _) => {
-                if let Some(capacity) = self.capacities.borrow_mut().remove(&node) {
-                    world.disk(node, |disk| disk.configure(|config| config.capacity = capacity));
-                }
-            }
+            Effect::Full(node) => world.disk(node, |disk| disk.leave_blocks(None)),
             Effect::SlowDisk(node, _) => {
                 if let Some(sync) = self.sync_latencies.borrow_mut().remove(&node) {
                     world.disk(node, |disk| disk.configure(|config| config.sync = sync));

@@ -40,7 +40,11 @@ async fn shows(stage: &Stage, kind: Kind, node: NodeId, peer: NodeId) -> bool {
         Kind::SlowNodes => {
             is_slow(world.link_config(peer, node).latency) && is_slow(world.disk(node, |it| it.config().sync))
         }
-        Kind::FullDisks => world.disk(node, |disk| disk.config().capacity.is_some_and(|it| it < 1 << 20)),
+        Kind::FullDisks => world.disk(node, |disk| {
+            let created = disk.create_dir("folder", &mut fs::Calm);
+            _ = disk.remove_dir("folder", &mut fs::Calm);
+            created.is_err_and(|error| error.kind() == std::io::ErrorKind::StorageFull)
+        }),
         Kind::Pauses | Kind::ClientPauses => !works(world, node, async { true }).await,
         Kind::Clocks => !works(world, node, async move { system_now() == now }).await,
         Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors | Kind::Stalls | Kind::Holds => {

@@ -14,6 +14,7 @@ use super::thread::Thread;
 use super::waiting::{answer, answer_at_once, wait};
 use super::{LINKED, faults, life, names, points, thread};
 use crate::NodeId;
+use crate::engine::with_world;
 use crate::engine::{CONTEXT, events};
 use crate::guard::{is_inside, unguarded};
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
@@ -79,6 +80,12 @@ fn handle_signals(caller: &Caller<'_>, was_interrupted: bool) -> bool {
     let mut may_restart = true;
     while let Some(delivery) = caller.next_delivery(was_interrupted) {
         match delivery {
+            // A store into a mapped file has found no space, which is no bug of the program.
+            Delivery::End(libc::SIGBUS)
+                if with_world(|it| it.nodes[caller.process.node.index()].observed.had_disk_fault) =>
+            {
+                life::end(Exit::Signal(libc::SIGBUS), Some(format!("signal {}", libc::SIGBUS)))
+            }
             Delivery::End(signal) if signal == libc::SIGABRT || is_fault(signal) => {
                 faults::end_by_signal(signal)
             }

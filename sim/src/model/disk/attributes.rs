@@ -62,8 +62,6 @@ pub(crate) struct Attributes {
     pub(crate) is_metacopy: bool,
     /// Whether it was opened with `O_TMPFILE`, and may get its first name.
     pub(crate) is_linkable: bool,
-    /// The end of what `fallocate` has reserved.
-    pub(crate) allocated: u64,
     /// The seals of a memfd.
     pub(crate) seals: Option<i32>,
 }

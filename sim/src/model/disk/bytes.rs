@@ -5,16 +5,27 @@ use super::device::{Disk, Handle};
 use super::draw::{Draw, happens};
 use super::errno::Errno;
 use super::faults::Fault;
+use super::memory::Target;
 use super::options::Metadata;
 use super::pages::to_usize;
+use super::request::SystemWrite;
 use super::tree::Ino;
 use crate::model::random::DiskDetail;
 use crate::text::preview;
 use std::io;
+use std::ops::Range;
 use std::rc::Rc;
 
 /// The maximum length of a file, as on Linux.
 const LENGTH_MAX: u64 = i64::MAX as u64;
+
+/// A single write.
+struct Write<'a> {
+    handle: Handle,
+    data: &'a [u8],
+    offset: u64,
+    is_direct: bool,
+}
 
 impl Disk {
     /// Reads at `offset`. Returns the number of bytes; 0 at the end of the file.
@@ -48,17 +59,17 @@ impl Disk {
         if !open.options.read {
             return Err(Errno::BadHandle.into());
         }
-        let ino = open.ino;
+        let (ino, target) = (open.ino, Target::Open(handle));
         let available = self.tree.file(ino)?.len().saturating_sub(offset).min(buffer.len() as u64);
-        if self.fault_occurs(Fault::ReadError, path, draw) {
+        if self.fault_occurs(Fault::ReadError, target, path, draw) {
             return Err(Errno::Io.into());
         }
         let mut count = available;
-        if available > 1 && self.fault_occurs(Fault::ShortRead, path, draw) {
+        if available > 1 && self.fault_occurs(Fault::ShortRead, target, path, draw) {
             count -= draw.below(DiskDetail::BytesNotRead.name(), available);
         }
         for index in self.tree.file(ino)?.uncached(offset, count) {
-            if self.fault_occurs(Fault::BitRot, path, draw) {
+            if self.fault_occurs(Fault::BitRot, target, path, draw) {
                 let block = u64::from(self.config.block_size);
                 let start = index * block;
                 let stored = self.tree.file(ino)?.platter_len().saturating_sub(start).min(block);
@@ -72,7 +83,7 @@ impl Disk {
     }
 
     /// Writes at `offset`, or at the end if the file was opened for appending (as `pwrite` does on Linux).
-    /// Returns the number of bytes, which is less than offered if the disk becomes full.
+    /// Returns the number of bytes, which is less than offered if the disk becomes full or fails between two blocks.
     ///
     /// # Errors
     /// EBADF, EFBIG; ENOSPC if there is no space for a single byte, or from a fault; EIO from a fault.
@@ -83,62 +94,127 @@ impl Disk {
         offset: u64,
         draw: &mut dyn Draw,
     ) -> io::Result<usize> {
-        let path = self.path_of(handle);
         let offset = match self.opened(handle) {
             Ok(open) if open.options.append => self.tree.file(open.ino).map_or(0, super::pages::Pages::len),
             _ => offset,
         };
-        let result = self.write_inner(handle, &path, data, offset, draw);
-        self.recorder.detail(|| preview(data));
-        self.recorder.note("write", &path, (offset, data.len() as u64), result, |count| *count as u64)
+        self.write_once(&Write { handle, data, offset, is_direct: false }, draw)
     }
 
-    fn write_inner(
-        &mut self,
-        handle: Handle,
-        path: &Rc<str>,
-        data: &[u8],
-        offset: u64,
-        draw: &mut dyn Draw,
-    ) -> io::Result<usize> {
+    pub(super) fn system_write(&mut self, write: &SystemWrite, draw: &mut dyn Draw) -> io::Result<Done> {
+        let SystemWrite { handle, ref data, offset, is_direct } = *write;
+        let offset = match offset {
+            Some(offset) => offset,
+            None => self.tree.file(self.opened(handle)?.ino)?.len(),
+        };
+        let count = self.write_once(&Write { handle, data, offset, is_direct }, draw)?;
+        Ok(if count == data.len() { Done::At(offset) } else { Done::Wrote(count) })
+    }
+
+    fn write_once(&mut self, write: &Write<'_>, draw: &mut dyn Draw) -> io::Result<usize> {
+        let path = self.path_of(write.handle);
+        let result = self.write_inner(write, &path, draw);
+        self.recorder.detail(|| preview(write.data));
+        self.recorder
+            .note("write", &path, (write.offset, write.data.len() as u64), result, |count| *count as u64)
+    }
+
+    /// Linux copies a write page by page, and returns an error only if the first page fails. So neither an error nor a
+    /// full disk ends a write within a page, on which programs rely when they overwrite a small record in place.
+    fn write_inner(&mut self, write: &Write<'_>, path: &Rc<str>, draw: &mut dyn Draw) -> io::Result<usize> {
+        let Write { handle, data, offset, is_direct } = *write;
         let open = self.opened(handle)?;
         if !open.options.writes() {
             return Err(Errno::BadHandle.into());
         }
-        let (ino, counts) = (open.ino, open.options.counts_partial_writes);
+        let (ino, target) = (open.ino, Target::Open(handle));
         self.check_writable(ino)?;
         if self.swap_error(handle, false) {
             return Err(Errno::Io.into());
         }
-        let len = self.tree.file(ino)?.len();
-        let offered = data.len() as u64;
-        if offered == 0 {
+        let (len, block) = (self.tree.file(ino)?.len(), u64::from(self.config.block_size));
+        let mut end = offset.saturating_add(data.len() as u64);
+        if data.is_empty() {
             return Ok(0);
         }
-        if offset.saturating_add(offered) > LENGTH_MAX {
+        if end > LENGTH_MAX {
             return Err(Errno::TooBig.into());
         }
-        let room = len.saturating_add(self.room()).saturating_sub(offset);
-        if self.fault_occurs(Fault::WriteError, path, draw) {
-            let kept = draw.below(DiskDetail::FailedWriteBytes.name(), offered + 1).min(room);
-            self.write_pages(ino, &data[..to_usize(kept)], offset, draw)?;
-            if counts && kept > 0 {
-                self.swap_error(handle, true);
-                return Ok(to_usize(kept));
-            }
-            return Err(Errno::Io.into());
+        let fails = self.fault_occurs(Fault::WriteError, target, path, draw);
+        if fails {
+            end = self.failure_point(offset..end, draw);
+        } else if !is_direct
+            && self.whole_blocks(offset, end - offset - 1) > 0
+            && self.fault_occurs(Fault::ShortWrite, target, path, draw)
+        {
+            let cut = end - draw.below(DiskDetail::BytesNotWritten.name(), end - offset);
+            end = end.min(
+                (offset + self.whole_blocks(offset, cut - offset)).max((offset + 1).next_multiple_of(block)),
+            );
         }
-        let mut count = offered;
-        if offered > 1 && self.fault_occurs(Fault::ShortWrite, path, draw) {
-            count -= draw.below(DiskDetail::BytesNotWritten.name(), offered);
-        }
-        let grows = offset + count > len;
-        if room == 0 || (grows && self.fault_occurs(Fault::NoSpace, path, draw)) {
+        if !fails && end > len && self.fault_occurs(Fault::NoSpace, target, path, draw) {
             return Err(Errno::NoSpace.into());
         }
-        let count = to_usize(count.min(room));
-        self.write_pages(ino, &data[..count], offset, draw)?;
-        Ok(count)
+        let mut reached = self.reach(ino, &(offset..end));
+        if reached < end && !is_direct && end.min((reached + 1).next_multiple_of(block)) > len {
+            self.free_reserved_tail(ino, if reached > offset { reached } else { 0 });
+            reached = self.reach(ino, &(offset..end));
+        }
+        let part = &data[..to_usize(reached - offset)];
+        let error = if fails { Errno::Io } else { Errno::NoSpace };
+        if is_direct && part.len() < data.len() {
+            self.fail_direct_write(ino, part, offset, draw)?;
+            if !fails && end > len {
+                self.free_reserved_tail(ino, 0);
+            }
+            return Err(error.into());
+        }
+        if part.is_empty() {
+            return Err(error.into());
+        }
+        self.write_pages(ino, part, offset, draw)?;
+        if fails {
+            self.swap_error(handle, true);
+        }
+        Ok(part.len())
+    }
+
+    /// Returns how many of `count` bytes from `offset` on lie before the last boundary between blocks among them.
+    pub(super) fn whole_blocks(&self, offset: u64, count: u64) -> u64 {
+        count.saturating_sub(offset.saturating_add(count) % u64::from(self.config.block_size))
+    }
+
+    /// Draws the block at which a write of `bytes` fails, and returns the end of the part before it.
+    fn failure_point(&self, bytes: Range<u64>, draw: &mut dyn Draw) -> u64 {
+        bytes.start
+            + self.whole_blocks(
+                bytes.start,
+                draw.below(DiskDetail::FailedWriteBytes.name(), bytes.end - bytes.start),
+            )
+    }
+
+    /// Leaves what ext4 leaves of a direct write that fails after `part`. It has no short count. Blocks that had data are
+    /// overwritten, but holes only get their space, and the file does not grow.
+    fn fail_direct_write(
+        &mut self,
+        ino: Ino,
+        part: &[u8],
+        offset: u64,
+        draw: &mut dyn Draw,
+    ) -> Result<(), Errno> {
+        let (block, len) = (u64::from(self.config.block_size), self.tree.file(ino)?.len());
+        let end = offset + self.whole_blocks(offset, part.len() as u64);
+        self.tree.file_mut(ino)?.allocate(&(offset..end.min(len.next_multiple_of(block))));
+        self.account(ino);
+        let (mut at, end) = (offset, end.min(len));
+        while at < end {
+            let next = end.min((at + 1).next_multiple_of(block));
+            if self.tree.file(ino)?.has_data(at / block) {
+                self.write_pages(ino, &part[to_usize(at - offset)..to_usize(next - offset)], at, draw)?;
+            }
+            at = next;
+        }
+        Ok(())
     }
 
     /// Sets whether the next write to a file fails, and returns the old value.
@@ -146,36 +222,16 @@ impl Disk {
         self.handles.get_mut(&handle).is_some_and(|open| std::mem::replace(&mut open.has_error, has_error))
     }
 
-    /// Appends data. If the file counts partial writes, this is a single write, and a part is [`Done::Wrote`].
-    pub(super) fn append_or_count(
-        &mut self,
-        handle: Handle,
-        data: &[u8],
-        draw: &mut dyn Draw,
-    ) -> io::Result<Done> {
-        let open = self.opened(handle)?;
-        if !open.options.counts_partial_writes {
-            return self.append(handle, data, draw).map(Done::At);
-        }
-        let end = self.tree.file(open.ino)?.len();
-        let count = self.write_at(handle, data, end, draw)?;
-        Ok(if count == data.len() { Done::At(end) } else { Done::Wrote(count) })
-    }
-
     fn write_pages(&mut self, ino: Ino, data: &[u8], offset: u64, draw: &mut dyn Draw) -> Result<(), Errno> {
-        if data.is_empty() {
-            return Ok(());
-        }
         if self.ext4.is_some() {
             self.before_write(ino, offset + data.len() as u64);
         }
         let write_back = self.config.write_back;
         let block = u64::from(self.config.block_size);
         let pages = self.tree.file_mut(ino)?;
-        let before = pages.len();
         pages.write(offset, data);
         let after = pages.len();
-        self.used += after - before;
+        self.account(ino);
         if happens(draw, DiskDetail::WriteBack.name(), write_back) {
             let from = draw.below(DiskDetail::BlockWrittenBack.name(), after.div_ceil(block));
             self.tree.file_mut(ino)?.write_back(from);
@@ -212,10 +268,10 @@ impl Disk {
         Ok(end)
     }
 
-    /// Truncates the file, or extends it with zeros.
+    /// Truncates the file, or extends it with a hole, which needs no space.
     ///
     /// # Errors
-    /// EBADF, EINVAL (not open for writing), EFBIG, ENOSPC; EIO from a fault. The file is then unchanged.
+    /// EBADF, EINVAL (not open for writing), EFBIG; EIO or ENOSPC from a fault. The file is then unchanged.
     pub fn set_len(&mut self, handle: Handle, len: u64, draw: &mut dyn Draw) -> io::Result<()> {
         let path = self.path_of(handle);
         let result = self.set_len_inner(handle, &path, len, draw);
@@ -238,29 +294,29 @@ impl Disk {
         if len > LENGTH_MAX {
             return Err(Errno::TooBig.into());
         }
-        if self.fault_occurs(Fault::WriteError, path, draw) {
+        if self.fault_occurs(Fault::WriteError, Target::Open(handle), path, draw) {
             return Err(Errno::Io.into());
         }
-        if len > self.tree.file(ino)?.len() && self.fault_occurs(Fault::NoSpace, path, draw) {
+        if len > self.tree.file(ino)?.len()
+            && self.fault_occurs(Fault::NoSpace, Target::Open(handle), path, draw)
+        {
             return Err(Errno::NoSpace.into());
         }
         Ok(self.resize(ino, len)?)
     }
 
     pub(super) fn resize(&mut self, ino: Ino, len: u64) -> Result<(), Errno> {
-        let room = self.room();
         let is_journaled = self.is_journaled(ino);
         let pages = self.tree.file_mut(ino)?;
-        let before = pages.len();
-        if len.saturating_sub(before) > room {
-            return Err(Errno::NoSpace);
+        if len <= pages.len() {
+            pages.free_beyond(len);
         }
         if is_journaled {
             self.resize_in_journal(ino, len);
         } else {
             pages.set_len(len);
         }
-        self.used = self.used - before + len;
+        self.account(ino);
         Ok(())
     }
 
@@ -270,9 +326,5 @@ impl Disk {
     /// EBADF.
     pub fn handle_metadata(&self, handle: Handle) -> io::Result<Metadata> {
         Ok(self.metadata_of(self.opened(handle)?.ino))
-    }
-
-    fn room(&self) -> u64 {
-        self.free_bytes().unwrap_or(u64::MAX)
     }
 }

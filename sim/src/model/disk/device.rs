@@ -7,9 +7,12 @@ use super::ext4::Ext4;
 use super::faults::{FaultId, FaultRule, Faults};
 use super::file_system::FileSystem;
 use super::journal::Journal;
+use super::memory::Target;
 use super::options::OpenOptions;
+use super::space::Usage;
 use super::tree::{Ino, Tree};
 use super::unfinished::UnfinishedOperations;
+use super::write_back_errors::{ErrorCursor, WriteBackErrors};
 use crate::model::link::{Latency, nanos};
 use crate::model::random::Ratio;
 use std::collections::BTreeMap;
@@ -26,7 +29,8 @@ pub struct DiskConfig {
     /// Bytes per sector, the unit in which a torn block mixes old and new content. At least 1. Blocks can
     /// only be torn if they have several sectors.
     pub sector_size: u32,
-    /// The maximum sum of the lengths of all files; `None` for no limit.
+    /// The most bytes that files may [occupy](Disk::used); `None` for no limit. It stops a write at an exact byte,
+    /// whereas a real disk runs out of blocks: see [`Disk::leave_blocks`].
     pub capacity: Option<u64>,
     /// The latency of a read, a directory listing or a metadata query.
     pub read: Latency,
@@ -79,6 +83,10 @@ pub(super) struct Open {
     pub(super) closing: bool,
     /// Whether the last write has failed after some bytes, which the next one reports.
     pub(super) has_error: bool,
+    /// The failed write-backs of its file that it has reported.
+    pub(super) file_errors: ErrorCursor,
+    /// Those of the whole disk that it has reported to `syncfs`.
+    pub(super) disk_errors: ErrorCursor,
 }
 
 /// The simulated disk of one node. The module [`fs`](crate::fs) describes which faults can occur.
@@ -92,11 +100,12 @@ pub struct Disk {
     pub(super) unfinished: UnfinishedOperations,
     pub(super) faults: Faults,
     pub(super) recorder: Recorder,
-    /// The sum of the lengths of all files in use.
-    pub(super) used: u64,
+    /// The space of all inodes that are in use.
+    pub(super) used: Usage,
+    /// The number of blocks that inodes may occupy.
+    pub(super) block_limit: Option<u64>,
+    pub(super) write_back_errors: WriteBackErrors,
     pub(super) stalled_until: u64,
-    /// Whether a crash interrupts a write only between two blocks, as on Linux, and not at any byte.
-    pub(crate) interrupts_between_blocks: bool,
     /// The state of the ext4 model, or `None` if the disk uses the POSIX model.
     pub(super) ext4: Option<Box<Ext4>>,
     /// Whether to disable ext4's rule that a failed journal commit makes the disk read-only.
@@ -135,9 +144,10 @@ impl Disk {
             unfinished: UnfinishedOperations::starting(first),
             faults: Faults::default(),
             recorder: Recorder::default(),
-            used: 0,
+            used: Usage::default(),
+            block_limit: None,
+            write_back_errors: WriteBackErrors::default(),
             stalled_until: 0,
-            interrupts_between_blocks: false,
             ext4: None,
             stays_writable: false,
             relied_on: None,
@@ -192,17 +202,6 @@ impl Disk {
     /// Delays all operations until `now + time`.
     pub fn stall(&mut self, now: u64, time: Duration) {
         self.stalled_until = self.stalled_until.max(now.saturating_add(nanos(time)));
-    }
-
-    /// Sets the capacity so that exactly this many more bytes fit.
-    pub fn leave_room(&mut self, bytes: u64) {
-        self.config.capacity = Some(self.used.saturating_add(bytes));
-    }
-
-    /// Returns the number of bytes in use.
-    #[must_use]
-    pub fn used(&self) -> u64 {
-        self.used
     }
 
     /// Flips one bit of a file on the platter. The page cache is unchanged. Returns false if the disk is
@@ -279,8 +278,16 @@ impl Disk {
             .map_or_else(|| Rc::from("(closed)"), |open| Rc::clone(self.tree.path(open.ino)))
     }
 
-    pub(super) fn fault_occurs(&mut self, fault: super::Fault, path: &Rc<str>, draw: &mut dyn Draw) -> bool {
-        let fault_occurs = self.faults.strike(fault, path, draw);
+    /// Decides whether a fault strikes an operation on `target`, whose path is `path`.
+    pub(super) fn fault_occurs(
+        &mut self,
+        fault: super::Fault,
+        target: Target<'_>,
+        path: &Rc<str>,
+        draw: &mut dyn Draw,
+    ) -> bool {
+        let fault_occurs =
+            self.faults.any() && !self.is_in_memory(target) && self.faults.strike(fault, path, draw);
         if fault_occurs {
             self.recorder.fault(fault, path);
         }

@@ -15,21 +15,21 @@ use std::time::Duration;
 pub enum Fault {
     /// A read or a directory listing fails with EIO.
     ReadError,
-    /// A write, `set_len`, create, rename or remove fails with EIO. A random prefix of a failed write has
-    /// reached the page cache; the other operations have had no effect. A process gets the length of that
-    /// prefix, as on Linux, and EIO at its next write.
+    /// A write, `set_len`, create, rename or remove fails with EIO and has no effect. A write of several blocks
+    /// may first copy some of them. As on Linux, it then returns their length, and the next write gets EIO.
     WriteError,
     /// An fsync of a file fails with EIO **and marks the dirty pages clean**: they can still be read from the
-    /// page cache, but the next fsync succeeds although the data never reached the platter ("fsyncgate"). An
+    /// page cache, but the next fsync succeeds although the data never reached the platter ("fsyncgate").
+    /// Every other handle of the file that is open then fails its next fsync too. An
     /// fsync of a directory fails with EIO, and its changes remain unsynced. On ext4 it can also
     /// make the disk read-only: see [`World::set_file_system`](crate::World::set_file_system).
     SyncError,
     /// A read returns fewer bytes than available, at least one.
     ShortRead,
-    /// A write accepts fewer bytes than offered, at least one.
+    /// A write of several blocks accepts only some of them, at least one.
     ShortWrite,
-    /// A write or `set_len` that extends the file fails with ENOSPC and has no effect. To fill the disk at a
-    /// certain byte, set [`capacity`](super::DiskConfig::capacity).
+    /// A write or `set_len` that extends the file fails with ENOSPC and has no effect. To fill the disk, call
+    /// [`Disk::leave_blocks`](super::Disk::leave_blocks).
     NoSpace,
     /// A block that an fsync acknowledges never reaches the platter. *Destructive.*
     LostWrite,

@@ -6,28 +6,14 @@ use super::tree::Ino;
 use std::ops::Range;
 
 impl Pages {
-    fn has_data(&self, index: u64) -> bool {
+    pub(super) fn has_data(&self, index: u64) -> bool {
         self.cache.contains_key(&index) || (self.platter.contains_key(&index) && !self.dirty.contains(&index))
-    }
-
-    /// Returns the number of blocks that are not holes.
-    fn data_blocks(&self) -> usize {
-        if self.platter.is_empty() || self.cache.len() as u64 == self.len.div_ceil(self.size) {
-            return self.cache.len();
-        }
-        let replaced = self.dirty.iter().filter(|index| self.platter.contains_key(index)).count();
-        self.platter.len() - replaced + self.dirty_data().count()
     }
 }
 
 impl Disk {
-    fn pages(&self, number: u64) -> Option<&Pages> {
+    pub(super) fn pages(&self, number: u64) -> Option<&Pages> {
         self.inode(number).and_then(|_| self.tree.file(Ino(number)).ok())
-    }
-
-    /// Returns the bytes of a file's blocks, without its holes.
-    pub(crate) fn stored_bytes(&self, number: u64) -> u64 {
-        self.pages(number).map_or(0, |pages| pages.data_blocks() as u64 * pages.size)
     }
 
     /// Returns the first position from `offset` on that is not in a hole.
@@ -46,8 +32,8 @@ impl Disk {
         Some(offset.max(index * pages.size).min(pages.len))
     }
 
-    /// Turns the whole blocks of a range that was just overwritten with zeros into holes.
-    pub(crate) fn deallocate(&mut self, number: u64, range: Range<u64>) {
+    /// Turns the whole blocks of a range that was just overwritten with zeros into holes. They keep their space.
+    pub(crate) fn drop_zeros(&mut self, number: u64, range: Range<u64>) {
         let Ok(pages) = self.tree.file_mut(Ino(number)) else { return };
         for index in range.start.div_ceil(pages.size)..range.end / pages.size {
             if pages.cache.get(&index).is_some_and(|block| block.iter().all(|byte| *byte == 0)) {

@@ -146,16 +146,25 @@ impl Disk {
         }
     }
 
-    /// Stores bytes in the page cache, as far as they lie within the file.
-    pub(crate) fn poke(&mut self, number: u64, offset: u64, bytes: &[u8]) {
-        self.before_write(Ino(number), 0);
-        if self.live(number).is_some()
-            && let Ok(pages) = self.tree.file_mut(Ino(number))
-            && offset < pages.len()
-        {
-            let count = bytes.len().min(to_usize(pages.len() - offset));
-            pages.write(offset, &bytes[..count]);
+    /// Stores bytes in the page cache, as far as they lie within the file. Returns whether there was space for them.
+    /// They are stored even if not, because the program has already made the store, and may have made later ones.
+    pub(crate) fn poke(&mut self, number: u64, offset: u64, bytes: &[u8]) -> bool {
+        let ino = Ino(number);
+        self.before_write(ino, 0);
+        let Some(room) = self.pages(number).map(|pages| pages.len().saturating_sub(offset)) else {
+            return true;
+        };
+        let bytes = &bytes[..bytes.len().min(to_usize(room))];
+        if bytes.is_empty() {
+            return true;
         }
+        let end = offset + bytes.len() as u64;
+        let fits = self.reach(ino, &(offset..end)) == end;
+        if let Ok(pages) = self.tree.file_mut(ino) {
+            pages.write(offset, bytes);
+        }
+        self.account(ino);
+        fits
     }
 
     /// Drops the clean pages that overlap a range of a file, so that a read accesses the platter.
@@ -172,11 +181,6 @@ impl Disk {
                 pages.cache.remove(&index);
             }
         }
-    }
-
-    /// Returns the number of bytes that still fit; `None` without a capacity.
-    pub(crate) fn free_bytes(&self) -> Option<u64> {
-        self.config.capacity.map(|capacity| capacity.saturating_sub(self.used))
     }
 
     fn live(&self, number: u64) -> Option<&Node> {

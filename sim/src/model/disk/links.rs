@@ -48,7 +48,7 @@ impl Disk {
                 return Err(Errno::NoEntry.into());
             }
             let place = disk.vacant_entry(path)?;
-            disk.make(place, Kind::Symlink(Rc::from(target)));
+            disk.make(place, Kind::Symlink(Rc::from(target)))?;
             Ok(())
         })
     }
@@ -69,7 +69,7 @@ impl Disk {
                 }
             };
             let place = disk.vacant_entry(path)?;
-            disk.make(place, kind);
+            disk.make(place, kind)?;
             Ok(())
         })
     }

@@ -5,6 +5,7 @@ use super::draw::Draw;
 use super::errno::Errno;
 use super::faults::Fault;
 use super::journal::Renaming;
+use super::memory::Target;
 use super::options::{DirEntry, Metadata, OpenOptions};
 use super::pages::Pages;
 use super::tree::{Directory, Ino, Kind, Place};
@@ -58,7 +59,7 @@ impl Disk {
                 self.check_metadata(normalized, draw)?;
                 let pages = Pages::new(u64::from(self.config.block_size));
                 self.recorder.detail(|| "created".into());
-                self.make(place, Kind::File(pages))
+                self.make(place, Kind::File(pages))?
             }
             _ => return Err(Errno::NoEntry.into()),
         };
@@ -66,12 +67,22 @@ impl Disk {
     }
 
     pub(super) fn new_handle(&mut self, ino: Ino, options: &OpenOptions) -> Handle {
-        self.tree.node_mut(ino).handles += 1;
+        let node = self.tree.node_mut(ino);
+        node.handles += 1;
+        let (file_errors, disk_errors) = (node.write_back_errors.cursor(), self.write_back_errors.cursor());
         let handle = Handle(self.next_handle);
         self.next_handle += 1;
         self.handles.insert(
             handle,
-            Open { ino, options: options.clone(), busy: 0, closing: false, has_error: false },
+            Open {
+                ino,
+                options: options.clone(),
+                busy: 0,
+                closing: false,
+                has_error: false,
+                file_errors,
+                disk_errors,
+            },
         );
         handle
     }
@@ -99,11 +110,11 @@ impl Disk {
     /// Creates a directory.
     ///
     /// # Errors
-    /// EEXIST, ENOENT (no parent), ENOTDIR; EIO from a fault.
+    /// EEXIST, ENOENT (no parent), ENOTDIR, ENOSPC; EIO from a fault.
     pub fn create_dir(&mut self, path: impl AsRef<Path>, draw: &mut dyn Draw) -> io::Result<()> {
         self.named("create_dir", path.as_ref(), draw, |disk| {
             let place = disk.vacant_entry(path.as_ref())?;
-            disk.make(place, Kind::Directory(Directory::default()));
+            disk.make(place, Kind::Directory(Directory::default()))?;
             Ok(())
         })
     }
@@ -199,7 +210,7 @@ impl Disk {
     /// ENOENT, ENOTDIR; EIO from a fault.
     pub fn read_dir(&mut self, path: impl AsRef<Path>, draw: &mut dyn Draw) -> io::Result<Vec<DirEntry>> {
         let normalized = normalized(path.as_ref());
-        let result = if self.fault_occurs(Fault::ReadError, &normalized, draw) {
+        let result = if self.fault_occurs(Fault::ReadError, Target::Named(&normalized), &normalized, draw) {
             Err(Errno::Io.into())
         } else {
             self.list(path.as_ref())
@@ -255,7 +266,11 @@ impl Disk {
 
     fn check_metadata(&mut self, path: &Rc<str>, draw: &mut dyn Draw) -> io::Result<()> {
         self.check_name_writable(path)?;
-        if self.fault_occurs(Fault::WriteError, path, draw) { Err(Errno::Io.into()) } else { Ok(()) }
+        if self.fault_occurs(Fault::WriteError, Target::Named(path), path, draw) {
+            Err(Errno::Io.into())
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the place for a new name.
@@ -264,12 +279,14 @@ impl Disk {
         if self.tree.at(&place)?.is_some() { Err(Errno::Exists.into()) } else { Ok(place) }
     }
 
-    pub(super) fn make(&mut self, place: Place, kind: Kind) -> Ino {
+    pub(super) fn make(&mut self, place: Place, kind: Kind) -> Result<Ino, Errno> {
+        self.check_space_for(&kind, place.dir)?;
         let ino = self.tree.make(kind);
         self.tree.attach(&place, ino);
         let appears = Renaming { place, before: None, after: Some(ino) };
         self.journal.record(&mut self.tree, vec![appears], Vec::new());
-        ino
+        self.account(ino);
+        Ok(ino)
     }
 
     fn remove(&mut self, place: Place, ino: Ino, mut needs: Vec<u64>) {
@@ -294,9 +311,9 @@ impl Disk {
     /// On ext4 the data is kept until the removal is committed.
     pub(super) fn release_space(&mut self, ino: Ino) {
         if !self.tree.node(ino).in_use() {
+            self.account(ino);
             let mut retained = 0;
             if let Ok(pages) = self.tree.file_mut(ino) {
-                self.used -= pages.len();
                 match self.ext4 {
                     Some(_) => retained = pages.dirty.len(),
                     None => pages.discard(),

@@ -11,8 +11,6 @@ pub struct OpenOptions {
     pub(super) truncate: bool,
     pub(super) create: bool,
     pub(super) create_new: bool,
-    /// Whether a write that fails after some bytes returns their number, as on Linux. The next write then fails.
-    pub(crate) counts_partial_writes: bool,
 }
 
 impl OpenOptions {

@@ -46,14 +46,15 @@ impl Disk {
             Copied::Directory => Kind::Directory(Directory::default()),
             Copied::Symlink { target } => Kind::Symlink(target.into()),
             Copied::File { length } => {
-                self.used += length;
-                let empty = Pages::new(self.config.block_size.into());
+                let mut empty = Pages::new(self.config.block_size.into());
+                empty.allocate(&(0..length));
                 Kind::File(Pages { len: length, platter_len: length, floor: length, ..empty })
             }
         });
         self.tree.node_mut(ino).attributes = attributes;
         self.tree.attach(&place, ino);
         self.tree.pin(ino);
+        self.account_as_existing(ino);
         if let Ok(directory) = self.tree.dir_mut(place.dir) {
             directory.durable.insert(place.name, ino);
         }

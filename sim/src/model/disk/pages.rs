@@ -6,6 +6,7 @@
 
 use super::history::{Earlier, History, Unsynced};
 use super::platter::Syncing;
+use super::space::Allocation;
 use crate::model::collect::CollectByInsert;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -28,6 +29,7 @@ pub(super) struct Pages {
     /// The unfinished fsyncs, in the order in which they began.
     pub(super) syncs: Vec<Syncing>,
     pub(super) history: History,
+    pub(super) allocation: Allocation,
 }
 
 impl Pages {
@@ -42,6 +44,7 @@ impl Pages {
             floor: 0,
             syncs: Vec::new(),
             history: History::default(),
+            allocation: Allocation::default(),
         }
     }
 
@@ -143,6 +146,7 @@ impl Pages {
             at += now.len() as u64;
             rest = later;
         }
+        self.allocate(&(offset..at));
         self.grow(at);
     }
 

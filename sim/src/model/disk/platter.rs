@@ -179,19 +179,23 @@ impl Pages {
     }
 
     /// Fails the sync of a range, with the effect of [`fail_sync`](Pages::fail_sync).
-    pub(super) fn fail_range(&mut self, range: &Range<u64>) {
-        for index in self.dirty_within(range).into_iter().filter(|index| self.cache.contains_key(index)) {
+    pub(super) fn fail_range(&mut self, range: &Range<u64>) -> bool {
+        let mut dropped = self.dirty_within(range);
+        dropped.retain(|index| self.cache.contains_key(index));
+        for &index in &dropped {
             self.dirty.remove(&index);
             self.history.forget_versions(index);
             self.syncs.iter_mut().for_each(|sync| _ = sync.owed.insert(index));
         }
+        !dropped.is_empty()
     }
 
     /// Fails an fsync: the blocks that it would have written are marked clean and remain only in the cache.
-    /// Holes stay dirty, because they are metadata.
-    pub(super) fn fail_sync(&mut self, id: u64) {
-        let Some(at) = self.syncs.iter().position(|sync| sync.id == id) else { return };
+    /// Holes stay dirty, because they are metadata. Returns whether there was data to write.
+    pub(super) fn fail_sync(&mut self, id: u64) -> bool {
+        let Some(at) = self.syncs.iter().position(|sync| sync.id == id) else { return false };
         let failed = self.syncs.remove(at);
+        let had_data = failed.blocks.iter().any(|(_, block)| block.is_some());
         self.history.synced(failed.writes, self.floor);
         for (index, block) in failed.blocks {
             if block.is_some() {
@@ -201,6 +205,7 @@ impl Pages {
                 }
             }
         }
+        had_data
     }
 
     /// Abandons an fsync without an effect.

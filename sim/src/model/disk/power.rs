@@ -5,6 +5,7 @@ use super::draw::{Draw, happens};
 use super::losses::Before;
 use super::pages::to_usize;
 use super::tree::{Ino, Tree};
+use super::write_back_errors::WriteBackErrors;
 use crate::model::random::{DiskDetail, Ratio};
 
 /// The unsynced changes that a power loss destroys.
@@ -59,8 +60,8 @@ impl Outage<'_> {
 
 impl Disk {
     /// Ends the process that uses the disk. All handles become invalid. Everything written stays in the page
-    /// cache. Each operation that is unfinished at `now` has either taken effect or not; a write may be
-    /// partial.
+    /// cache. Each operation that is unfinished at `now` has either taken effect or not; a write may end
+    /// between two blocks.
     pub fn process_crash(&mut self, now: u64, draw: &mut dyn Draw) {
         self.interrupt_unfinished(now, draw);
         for open in std::mem::take(&mut self.handles).into_values() {
@@ -93,7 +94,6 @@ impl Disk {
         let files = self.files();
         let torn = self.torn_block(&files, &mut outage);
         let sector = self.config.sector_size as usize;
-        self.used = 0;
         for ino in files {
             let Ok(pages) = self.tree.file_mut(ino) else { continue };
             let torn = torn.filter(|(file, _)| *file == ino).map(|(_, index)| index);
@@ -102,8 +102,10 @@ impl Disk {
             if self.ext4.is_some() {
                 pages.end_at_last_block(committed);
             }
-            self.used += pages.len();
+            pages.reallocate();
         }
+        self.account_all();
+        self.write_back_errors = WriteBackErrors::default();
         let lost = outage.lost;
         if lost > 0 {
             self.rely_on(self.file_system());
@@ -151,7 +153,8 @@ impl Disk {
         self.ext4 = self.ext4.is_some().then(Box::default);
         self.handles.clear();
         self.unfinished.clear();
-        self.used = 0;
+        self.account_all();
+        self.write_back_errors = WriteBackErrors::default();
         self.recorder.incident("wipe", 0);
     }
 }

@@ -9,11 +9,24 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+/// A single call of write(2) or one of its relatives.
+#[derive(Debug)]
+pub(crate) struct SystemWrite {
+    pub(crate) handle: Handle,
+    pub(crate) data: Vec<u8>,
+    /// `None` appends.
+    pub(crate) offset: Option<u64>,
+    /// Whether it has `O_DIRECT`.
+    pub(crate) is_direct: bool,
+}
+
 /// An operation that changes the disk.
 #[derive(Debug)]
 pub(crate) enum Request {
     /// An operation of the public interface.
     Change(Change),
+    /// Its result is [`At`](super::Done::At) if all data was written, and otherwise [`Wrote`](super::Done::Wrote).
+    Write(SystemWrite),
     /// link(2)
     HardLink { from: PathBuf, to: PathBuf },
     /// symlink(2)
@@ -77,6 +90,7 @@ impl Request {
                 | Change::SetLen(handle, _)
                 | Change::SyncFile(handle),
             )
+            | Request::Write(SystemWrite { handle, .. })
             | Request::SyncData(handle)
             | Request::SyncRange { handle, .. }
             | Request::LinkUnnamed { handle, .. } => Some(*handle),
@@ -89,7 +103,8 @@ impl Request {
         match self {
             Request::Change(
                 Change::Write(_, data, _) | Change::WriteAll(_, data, _) | Change::Append(_, data),
-            ) => Some(data),
+            )
+            | Request::Write(SystemWrite { data, .. }) => Some(data),
             _ => None,
         }
     }
@@ -97,8 +112,10 @@ impl Request {
     /// Returns the position in its file at which a write begins.
     pub(super) fn offset(&self, disk: &Disk) -> Option<u64> {
         match self {
-            Request::Change(Change::Write(_, _, offset) | Change::WriteAll(_, _, offset)) => Some(*offset),
-            Request::Change(Change::Append(handle, _)) => {
+            Request::Change(Change::Write(_, _, offset) | Change::WriteAll(_, _, offset))
+            | Request::Write(SystemWrite { offset: Some(offset), .. }) => Some(*offset),
+            Request::Change(Change::Append(handle, _))
+            | Request::Write(SystemWrite { handle, offset: None, .. }) => {
                 Some(disk.tree.nodes.get(&disk.handles.get(handle)?.ino)?.length())
             }
             _ => None,

@@ -5,6 +5,7 @@ use super::draw::Draw;
 use super::errno::Errno;
 use super::ext4::Coverage;
 use super::faults::Fault;
+use super::memory::Target;
 use super::pages::{Block, Pages};
 use super::tree::{Ino, Kind};
 use crate::model::random::DiskDetail;
@@ -41,7 +42,7 @@ impl Disk {
     ///
     /// # Errors
     /// EBADF; EIO from a fault, after which the dirty pages are marked clean but are not durable (see
-    /// [`Fault::SyncError`]).
+    /// [`Fault::SyncError`]). EIO also if that has happened through another handle since this one last reported it.
     pub fn sync_file(&mut self, handle: Handle, draw: &mut dyn Draw) -> io::Result<()> {
         let scope = self.begin_sync(self.opened(handle).map(|open| open.ino).ok(), &Coverage::Inode);
         self.finish_sync_file(handle, scope, draw)
@@ -76,7 +77,9 @@ impl Disk {
     pub(super) fn begin_sync_everything(&mut self) -> Scope {
         let id = self.unfinished.number();
         let mut files = Vec::new();
-        for (ino, node) in self.tree.nodes.iter_mut().filter(|(_, node)| node.in_use()) {
+        for (ino, node) in
+            self.tree.nodes.iter_mut().filter(|(_, node)| node.in_use() && !node.is_in_memory())
+        {
             if let Kind::File(pages) = &mut node.kind
                 && !(pages.is_settled() && pages.syncs.is_empty())
             {
@@ -137,7 +140,10 @@ impl Disk {
         let path = self.path_of(handle);
         let result = match (self.opened(handle), scope) {
             (Err(error), _) => Err(error.into()),
-            (Ok(_), Scope::Pages(sync)) => self.sync_pages(sync, &path, draw),
+            (Ok(_), Scope::Pages(sync)) => {
+                let synced = self.sync_pages(sync, &path, draw);
+                self.take_write_back_error(handle).and(synced)
+            }
             (Ok(_), Scope::Names(changes)) => self.sync_names(changes, &path, draw),
             (Ok(_), Scope::Everything { .. } | Scope::Nothing) => Err(Errno::Invalid.into()),
         };
@@ -169,8 +175,30 @@ impl Disk {
         Ok(self.journal.settle(&mut self.tree, changes))
     }
 
+    /// Fails with EIO if a write-back of the file has failed, and this handle has not yet reported that.
+    pub(crate) fn take_write_back_error(&mut self, handle: Handle) -> io::Result<()> {
+        let open = self.handles.get_mut(&handle).ok_or(Errno::BadHandle)?;
+        let node = self.tree.nodes.get_mut(&open.ino).ok_or(Errno::BadHandle)?;
+        if node.write_back_errors.take(&mut open.file_errors) { Err(Errno::Io.into()) } else { Ok(()) }
+    }
+
+    /// Does the same for the write-backs of all files, as `syncfs` does.
+    pub(crate) fn take_write_back_error_of_disk(&mut self, handle: Handle) -> io::Result<()> {
+        let open = self.handles.get_mut(&handle).ok_or(Errno::BadHandle)?;
+        if self.write_back_errors.take(&mut open.disk_errors) { Err(Errno::Io.into()) } else { Ok(()) }
+    }
+
+    /// Lets `fail` mark dirty pages of a file clean. If it does, all handles of the file must hear of it.
+    fn fail_write_back(&mut self, ino: Ino, fail: impl FnOnce(&mut Pages) -> bool) -> io::Result<u64> {
+        if fail(self.tree.file_mut(ino)?) {
+            self.tree.node_mut(ino).write_back_errors.add();
+            self.write_back_errors.add();
+        }
+        Err(Errno::Io.into())
+    }
+
     fn sync_fails(&mut self, path: &Rc<str>, draw: &mut dyn Draw) -> bool {
-        let fails = self.fault_occurs(Fault::SyncError, path, draw);
+        let fails = self.fault_occurs(Fault::SyncError, Target::Named(path), path, draw);
         if fails {
             self.rely_on(self.file_system());
         }
@@ -184,8 +212,7 @@ impl Disk {
             return Err(Errno::ReadOnly.into());
         }
         if self.sync_fails(path, draw) {
-            self.tree.file_mut(ino)?.fail_sync(id);
-            return Err(Errno::Io.into());
+            return self.fail_write_back(ino, |pages| pages.fail_sync(id));
         }
         if let Some(position) = commit {
             self.commit_before(position);
@@ -205,8 +232,7 @@ impl Disk {
         let result = if self.is_aborted() {
             Err(Errno::ReadOnly.into())
         } else if self.sync_fails(&path, draw) {
-            self.tree.file_mut(ino)?.fail_range(&range);
-            Err(Errno::Io.into())
+            self.fail_write_back(ino, |pages| pages.fail_range(&range))
         } else {
             if self.ext4.is_some()
                 && let Some(position) = self.commit_of_sync(ino, &Coverage::Data(range.clone()))
@@ -215,6 +241,7 @@ impl Disk {
             }
             self.write_blocks(ino, &path, draw, |pages, lands| pages.sync_range(&range, lands))
         };
+        let result = self.take_write_back_error(handle).and(result);
         self.recorder
             .note("sync_file", &path, (range.start, range.end - range.start), result, |count| *count)
             .map(|_| ())

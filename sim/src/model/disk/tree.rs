@@ -9,6 +9,8 @@ use super::errno::Errno;
 use super::inode::Xattrs;
 use super::overlay::Origins;
 use super::pages::Pages;
+use super::space::Usage;
+use super::write_back_errors::WriteBackErrors;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -62,6 +64,9 @@ pub(super) struct Node {
     pub(super) pins: u64,
     /// The value of [`Tree::changes`] when the node may last have changed.
     pub(super) revision: u64,
+    /// Its share of the disk's total of used space.
+    pub(super) accounted: Usage,
+    pub(super) write_back_errors: WriteBackErrors,
     pub(super) kind: Kind,
 }
 
@@ -75,6 +80,8 @@ impl Node {
             handles: 0,
             pins: 0,
             revision: 0,
+            accounted: Usage::default(),
+            write_back_errors: WriteBackErrors::default(),
             kind,
         }
     }
@@ -259,6 +266,7 @@ impl Tree {
         for node in self.nodes.values_mut() {
             node.handles = 0;
             node.pins = 0;
+            node.write_back_errors = WriteBackErrors::default();
             node.places.clear();
             if let Kind::Directory(directory) = &mut node.kind {
                 directory.names.clear();

@@ -8,9 +8,11 @@ use super::device::{Disk, Handle};
 use super::draw::Draw;
 use super::errno::Errno;
 use super::ext4::Coverage;
+use super::memory::Target;
 use super::options::OpenOptions;
 use super::request::Request;
 use super::sync::Scope;
+use super::tree::Ino;
 use crate::model::link::{Latency, nanos};
 use crate::model::random::DiskDetail;
 use std::collections::BTreeSet;
@@ -129,7 +131,7 @@ impl Disk {
         let sync = request.syncs();
         let latency = if sync { self.config.sync } else { self.config.write };
         let kind = if sync { DiskDetail::SyncLatency } else { DiskDetail::WriteLatency };
-        let due = now.saturating_add(nanos(self.delay(path, kind, &latency, now, draw)));
+        let due = now.saturating_add(nanos(self.delay(request.handle(), path, kind, &latency, now, draw)));
         let open =
             request.handle().and_then(|handle| self.handles.get_mut(&handle)).filter(|open| !open.closing);
         let ino = open.as_ref().map(|open| open.ino);
@@ -159,25 +161,29 @@ impl Disk {
     ) -> Duration {
         let latency = self.config.read;
         let path = |_: &Disk| super::names::normalized(path.as_ref());
-        self.delay(path, DiskDetail::ReadLatency, &latency, now, draw)
+        self.delay(None, path, DiskDetail::ReadLatency, &latency, now, draw)
     }
 
     /// Returns the latency of a read of an open file that begins now.
     pub fn handle_read_time(&mut self, handle: Handle, now: u64, draw: &mut dyn Draw) -> Duration {
         let latency = self.config.read;
-        self.delay(|disk| disk.path_of(handle), DiskDetail::ReadLatency, &latency, now, draw)
+        self.delay(Some(handle), |disk| disk.path_of(handle), DiskDetail::ReadLatency, &latency, now, draw)
     }
 
     fn delay(
         &mut self,
+        handle: Option<Handle>,
         path: impl FnOnce(&Disk) -> Rc<str>,
         kind: DiskDetail,
         latency: &Latency,
         now: u64,
         draw: &mut dyn Draw,
     ) -> Duration {
-        if self.faults.any() {
+        if self.faults.any() || self.stalled_until > now {
             let path = path(self);
+            if self.is_in_memory(handle.map_or(Target::Named(&path), Target::Open)) {
+                return draw.latency(kind.name(), latency);
+            }
             if let Some(time) = self.faults.stall(&path, draw) {
                 self.recorder.fault(super::Fault::Stall(time), &path);
                 self.stall(now, time);
@@ -247,6 +253,7 @@ impl Disk {
     fn serve(&mut self, request: Request, scope: Scope, draw: &mut dyn Draw) -> io::Result<Done> {
         match request {
             Request::Change(change) => return self.apply(change, scope, draw),
+            Request::Write(write) => return self.system_write(&write, draw),
             Request::HardLink { from, to } => self.hard_link(&from, &to, draw)?,
             Request::Symlink { target, path } => self.symlink(&target, &path, draw)?,
             Request::MakeNode { path, file_type } => self.make_node(&path, file_type, draw)?,
@@ -259,6 +266,7 @@ impl Disk {
                 let done = self.serve(*request, scope, draw);
                 if let Some(new) = self.attributes_mut(number) {
                     *new = *attributes;
+                    self.account(Ino(number));
                 }
                 return done;
             }
@@ -276,7 +284,7 @@ impl Disk {
             Change::WriteAll(handle, data, offset) => {
                 self.write_all_at(handle, &data, offset, draw).map(|()| Done::Unit)
             }
-            Change::Append(handle, data) => self.append_or_count(handle, &data, draw),
+            Change::Append(handle, data) => self.append(handle, &data, draw).map(Done::At),
             Change::SetLen(handle, len) => self.set_len(handle, len, draw).map(|()| Done::Unit),
             Change::SyncFile(handle) => self.finish_sync_file(handle, scope, draw).map(|()| Done::Unit),
             Change::SyncDir(path) => self.finish_sync_dir(&path, scope, draw).map(|()| Done::Unit),
@@ -292,14 +300,13 @@ impl Disk {
     pub(super) fn interrupt_unfinished(&mut self, now: u64, draw: &mut dyn Draw) {
         self.settle(now, draw);
         for (_, mut operation) in std::mem::take(&mut self.unfinished.waiting).into_iter().rev() {
-            let offset = operation.request.offset(self).filter(|_| self.interrupts_between_blocks);
+            let offset = operation.request.offset(self);
             let part = match operation.request.data_mut() {
                 Some(data) => {
                     let length = data.len() as u64;
                     let mut part = draw.below(DiskDetail::InterruptedWriteBytes.name(), length + 1);
                     if let Some(offset) = offset.filter(|_| part < length) {
-                        part = part
-                            .saturating_sub(offset.saturating_add(part) % u64::from(self.config.block_size));
+                        part = self.whole_blocks(offset, part);
                     }
                     data.truncate(super::pages::to_usize(part));
                     part

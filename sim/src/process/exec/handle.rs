@@ -121,9 +121,8 @@ impl Handle {
         self.input.borrow().waker.as_ref().inspect(|waker| waker.wake_by_ref());
     }
 
-    /// Sets up the disk of the program's node, and writes its files. They and their folders belong to its user.
+    /// Writes the program's files to the disk of its node. They and their folders belong to its user.
     pub(crate) fn install(&self, disk: &mut Disk) -> Result<(), String> {
-        disk.interrupts_between_blocks = true;
         for file in &self.program.files {
             let path = self.program.on_node(&file.path);
             options::write_file(disk, &path, &file.content)

@@ -4,6 +4,7 @@
 
 mod files;
 mod sockets;
+mod space;
 mod table;
 
 use std::collections::BTreeMap;

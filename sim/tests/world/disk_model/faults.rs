@@ -66,7 +66,6 @@ fn disk_can_be_full_at_any_byte() {
         assert_eq!(rest.is_ok(), room == 20);
         assert_eq!(get(&mut disk, "/log"), vec![7; room as usize]);
         disk.write_all_at(handle, B, 0, &mut Calm).expect("overwriting needs no room");
-        assert_eq!(errno(disk.set_len(log, room + 1, &mut Calm)), ENOSPC);
         disk.set_len(handle, 0, &mut Calm).unwrap();
         assert_eq!(disk.write_at(log, B, room, &mut Calm).unwrap(), 8, "what was freed can be used");
         disk.close(log);
@@ -95,13 +94,51 @@ fn faults_only_affect_the_paths_of_their_rule() {
 }
 
 #[test]
-fn failed_write_may_leave_a_prefix() {
+fn failed_write_ends_between_blocks() {
+    for (drawn, content) in [(5, "aaaaaaaaaaaaaaaa"), (6, "aabbbbbbaaaaaaaa"), (11, "aabbbbbbaaaaaaaa")] {
+        let mut disk = small();
+        let handle = durable(&mut disk, "/log", &[A, A].concat());
+        disk.fault(FaultRule::new(Fault::WriteError).once());
+        let mut script = Script::new().with("bytes of a failed write", &[drawn]);
+        assert_eq!(errno(disk.write_all_at(handle, &[b'b'; 12], 2, &mut script)), EIO);
+        assert_eq!(get(&mut disk, "/log"), content.as_bytes());
+    }
+}
+
+#[test]
+fn failed_fsync_is_reported_once_to_each_handle_that_was_open() {
     let mut disk = small();
-    let handle = durable(&mut disk, "/log", A);
-    disk.fault(FaultRule::new(Fault::WriteError).once());
-    let mut script = Script::new().with("bytes of a failed write", &[3]);
-    assert_eq!(errno(disk.write_at(handle, B, 0, &mut script)), EIO);
-    assert_eq!(get(&mut disk, "/log"), b"bbbaaaaa");
+    let (one, other) = (durable(&mut disk, "/log", A), open(&mut disk, "/log"));
+    let unrelated = open(&mut disk, "/unrelated");
+    disk.fault(FaultRule::new(Fault::SyncError).once());
+    put(&mut disk, other, 0, B);
+    assert_eq!(errno(disk.sync_file(one, &mut Calm)), EIO);
+    let later = open(&mut disk, "/log");
+    put(&mut disk, other, 8, B);
+    assert_eq!(errno(disk.sync_file(other, &mut Calm)), EIO);
+    assert_eq!(disk.platter_content("/log").unwrap(), [A, B].concat(), "that sync has written its own page");
+    for handle in [one, other, later, unrelated] {
+        sync(&mut disk, handle);
+    }
+}
+
+#[test]
+fn full_disk_counts_blocks() {
+    let mut disk = small();
+    let (log, sparse) = (durable(&mut disk, "/log", b"aaa"), open(&mut disk, "/sparse"));
+    disk.leave_blocks(Some(0));
+    assert_eq!(disk.write_at(log, B, 3, &mut Calm).unwrap(), 5, "the rest of the last block");
+    assert_eq!(errno(disk.write_at(log, B, 8, &mut Calm)), ENOSPC);
+    disk.set_len(sparse, 100, &mut Calm).expect("a hole needs no space");
+    assert_eq!(errno(disk.write_at(sparse, B, 20, &mut Calm)), ENOSPC);
+    assert_eq!(errno(disk.create_dir("/dir", &mut Calm)), ENOSPC);
+    disk.set_len(log, 0, &mut Calm).unwrap();
+    assert_eq!(disk.write_at(sparse, B, 20, &mut Calm).unwrap(), 4, "one block was freed");
+    lose_all(&mut disk);
+    assert_eq!(disk.used(), 3, "the log has its block again, and the other file is gone");
+    assert_eq!(errno(disk.create_dir("/dir", &mut Calm)), ENOSPC);
+    disk.leave_blocks(None);
+    disk.create_dir("/dir", &mut Calm).unwrap();
 }
 
 #[test]
@@ -120,18 +157,20 @@ fn write_errors_prevent_directory_changes() {
 }
 
 #[test]
-fn short_reads_and_writes_transfer_at_least_one_byte() {
+fn short_reads_end_at_any_byte_and_short_writes_between_blocks() {
     let mut disk = small();
     let handle = durable(&mut disk, "/log", A);
     disk.fault(FaultRule::new(Fault::ShortRead));
     disk.fault(FaultRule::new(Fault::ShortWrite));
     let mut buffer = [0; 8];
-    let mut script = Script::new().with("bytes not read", &[7]).with("bytes not written", &[5, 7, 0]);
+    let mut script = Script::new().with("bytes not read", &[7]).with("bytes not written", &[23, 5, 15]);
     assert_eq!(disk.read_at(handle, &mut buffer, 0, &mut script).unwrap(), 1);
-    assert_eq!(disk.write_at(handle, B, 0, &mut script).unwrap(), 3);
-    assert_eq!(get(&mut disk, "/log"), b"bbbaaaaa");
-    disk.write_all_at(handle, B, 0, &mut script).unwrap();
-    assert_eq!(get(&mut disk, "/log"), B, "write_all_at continues after a short write");
+    assert_eq!(disk.write_at(handle, B, 0, &mut script).unwrap(), 8, "a single block is never cut");
+    let data = [b'c'; 24];
+    assert_eq!(disk.write_at(handle, &data, 3, &mut script).unwrap(), 5);
+    assert_eq!(disk.write_at(handle, &data, 3, &mut script).unwrap(), 13);
+    disk.write_all_at(handle, &data, 0, &mut script).unwrap();
+    assert_eq!(get(&mut disk, "/log"), data, "write_all_at continues after a short write");
 }
 
 #[test]

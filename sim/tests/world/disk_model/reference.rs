@@ -177,18 +177,21 @@ impl Reference {
     }
 
     fn compare(&self, disk: &mut Disk) -> Result<(), String> {
-        let mut used = 0;
+        let (mut written, mut lengths) = (0, 0);
         for path in PATHS {
             let found = exists(disk, path).then(|| get(disk, path));
             let expected = self.names.get(path).map(|file| self.files[*file].now.clone());
             if found != expected {
                 return Err(format!("{path} is {found:?} instead of {expected:?}"));
             }
-            used += expected.map_or(0, |content| content.len() as u64);
+            // No operation writes zeros, so those may be holes, which are free.
+            let content = expected.unwrap_or_default();
+            written += content.iter().filter(|byte| **byte != 0).count() as u64;
+            lengths += content.len() as u64;
         }
         // A file without a name occupies space until the sync that holds it open has ended.
-        let right = if self.syncing.is_empty() { disk.used() == used } else { disk.used() >= used };
-        if right { Ok(()) } else { Err(format!("{} bytes in use, not {used}", disk.used())) }
+        let right = disk.used() >= written && (disk.used() <= lengths || !self.syncing.is_empty());
+        if right { Ok(()) } else { Err(format!("{} bytes in use, not {written} to {lengths}", disk.used())) }
     }
 }
 

@@ -52,7 +52,7 @@ fn crash_leaves_part_of_an_unfinished_operation() {
     };
     assert_eq!(run(&mut Script::new(), 4_999), ("/log", A.to_vec()));
     let mut script = Script::new().with("bytes of a write cut short", &[10]);
-    assert_eq!(run(&mut script, 4_999), ("/log", [B, b"bb"].concat()));
+    assert_eq!(run(&mut script, 4_999), ("/log", B.to_vec()), "it ends between two blocks");
     let mut script = Script::new().with("operation cut short", &[1]);
     assert_eq!(run(&mut script, 4_999), ("/new", A.to_vec()));
     assert_eq!(run(&mut Script::new(), 5_000), ("/new", [B, B].concat()), "due at the moment of the crash");

@@ -155,7 +155,7 @@ impl Injector {
             }
             Kind::FullDisks => {
                 self.trace_fault(due, node, &format!("its disk is full for {}", span(left)));
-                vec![Effect::Full(node, random % 256)]
+                vec![Effect::Full(node)]
             }
             Kind::Resets => return active::reset_connections(world, node),
             Kind::SlowNodes => {

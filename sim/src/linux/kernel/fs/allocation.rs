@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use super::disks::{self, with_disk_of};
 use super::inode_file::Backing;
-use super::overlay::{change_attributes, touch};
-use super::status::Status;
+use super::overlay::touch;
+use super::status::{BLOCK, Status};
 use super::{Files, InodeFile};
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Fd, Flags};
 use crate::linux::kernel::caller::Caller;
@@ -39,21 +39,37 @@ impl InodeFile {
         found.map_or(errno(libc::ENXIO), Ok)
     }
 
-    /// Replaces the data in a range by holes.
-    async fn punch(&self, mut range: Range<u64>) -> Result<()> {
+    /// Replaces the data in a range by zeros. This needs no space, and frees none.
+    async fn zero(&self, mut range: Range<u64>) -> Result<()> {
         let on_disk = self.on_disk()?;
         self.files.mappings.collect(self.id, range.clone());
         while let Some(start) =
             with_disk_of(on_disk.number, |disk| disk.next_data(on_disk.number, range.start))?
                 .filter(|at| *at < range.end)
         {
-            let end = range.end.min((start + 1).next_multiple_of(PIECE));
+            let hole = with_disk_of(on_disk.number, |disk| disk.next_hole(on_disk.number, start))?;
+            let end = range.end.min((start + 1).next_multiple_of(PIECE)).min(hole.unwrap_or(u64::MAX));
+            if end <= start {
+                // Another thread has truncated the file meanwhile.
+                break;
+            }
             disks::change(Change::WriteAll(on_disk.handle, vec![0; (end - start) as usize], start)).await?;
-            with_disk_of(on_disk.number, |disk| disk.deallocate(on_disk.number, start..end))?;
+            with_disk_of(on_disk.number, |disk| disk.drop_zeros(on_disk.number, start..end))?;
             self.files.mappings.refresh(self.id, start..end);
             range.start = end;
         }
-        Ok(())
+        touch(on_disk.number)
+    }
+
+    /// Turns a range into a hole. On ext4, one that reaches the end of the file covers its last block, but nothing beyond.
+    async fn punch(&self, Range { start, end }: Range<u64>) -> Result<()> {
+        let (number, size) = (self.on_disk()?.number, self.size()?);
+        self.zero(start..end.min(size)).await?;
+        let end = if end < size { end } else { size.next_multiple_of(BLOCK) };
+        with_disk_of(number, |disk| {
+            disk.drop_zeros(number, start..end);
+            disk.free_range(number, start..end);
+        })
     }
 }
 
@@ -68,9 +84,6 @@ impl Caller<'_> {
         }
         disks::change(Change::SetLen(on_disk.handle, length)).await?;
         self.kernel.files.mappings.refresh(file.id, length.min(before.size)..length);
-        if length <= before.size {
-            change_attributes(on_disk.number, |it| it.allocated = it.allocated.min(length))?;
-        }
         file.notify(libc::IN_MODIFY);
         touch(on_disk.number).map(|()| 0)
     }
@@ -130,20 +143,30 @@ impl Caller<'_> {
         let Some(file) = file.inode() else { return errno(libc::ENODEV) };
         let Some(end) = offset.checked_add(length).map(i64::cast_unsigned) else { return errno(libc::EFBIG) };
         let (start, before, number) = (offset.cast_unsigned(), file.status()?, file.on_disk()?.number);
+        if end > before.size && !keeps_size {
+            self.room_below_limit(end - 1)?;
+            before.check_seals(libc::F_SEAL_GROW)?;
+        }
         if operation != 0 {
             before.check_seals(libc::F_SEAL_WRITE | libc::F_SEAL_FUTURE_WRITE)?;
-            file.punch(start..end.min(before.size)).await?;
-            touch(number)?;
         }
-        let reserves = operation != libc::FALLOC_FL_PUNCH_HOLE;
-        if end > before.size && !keeps_size {
-            self.set_length(file, end).await?;
-        } else if end > before.size && reserves {
-            disks::ensure_room(number, end - before.size)?;
+        if operation == libc::FALLOC_FL_PUNCH_HOLE {
+            file.punch(start..end).await?;
+        } else {
+            // As on ext4, a call that runs out of space keeps what it has got, and the length that covers it.
+            let reached = with_disk_of(number, |disk| disk.reserve(number, start..end))??;
+            // ext4 gets all space before it zeroes a range that is not aligned.
+            if operation != 0 && (reached == end || (start | end).is_multiple_of(BLOCK)) {
+                file.zero(start..reached.min(before.size)).await?;
+            }
+            if reached > start.max(file.size()?) && !keeps_size {
+                self.set_length(file, reached).await?;
+            }
+            if reached < end {
+                disks::note_disk_fault();
+                return errno(libc::ENOSPC);
+            }
         }
-        change_attributes(number, |it| {
-            it.allocated = if reserves { it.allocated.max(end) } else { it.allocated.min(start) }
-        })?;
         file.notify(libc::IN_MODIFY);
         Ok(0)
     }

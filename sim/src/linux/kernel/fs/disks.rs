@@ -13,7 +13,7 @@ use crate::engine::{CONTEXT, fenced_error, with_world};
 use crate::linux::kernel::failure::{Result, ensure};
 use crate::linux::kernel::running_node;
 use crate::model::container::below;
-use crate::model::disk::{Change, Disk, Done, Draw, Handle, Request};
+use crate::model::disk::{Change, Disk, Done, Draw, Handle, Request, SystemWrite};
 use crate::{NodeId, fs, time};
 
 pub(super) const VOLUMES: &str = "/dev/volumes/";
@@ -55,14 +55,10 @@ pub(super) fn with_disk_of<R>(number: u64, act: impl FnOnce(&mut Disk) -> R) -> 
     with(of_inode(number), act)
 }
 
-/// Fails with ENOSPC if the disk that holds the inode `number` has less than `bytes` free.
-///
-/// A failure marks the running node as having had a disk fault, which excuses a later exit of its program.
-pub(super) fn ensure_room(number: u64, bytes: u64) -> Result<()> {
-    let fits = with_disk_of(number, |disk| disk.free_bytes())?.is_none_or(|free| bytes <= free);
+/// Records that the running node has met a failing or full disk, which excuses a later exit of its program.
+pub(super) fn note_disk_fault() {
     let node = running_node();
-    with_world(|world| world.nodes[node.index()].observed.had_disk_fault |= !fits);
-    ensure(fits, libc::ENOSPC)
+    with_world(|world| world.nodes[node.index()].observed.had_disk_fault = true);
 }
 
 /// Searches the mount points of the running node, inner ones first.
@@ -127,6 +123,7 @@ fn route(request: &mut Request) -> DiskId {
             | SetLen(handle, _)
             | SyncFile(handle),
         )
+        | Request::Write(SystemWrite { handle, .. })
         | Request::SyncData(handle)
         | Request::SyncRange { handle, .. } => of_handle(*handle),
         Request::SyncEverything => None,

@@ -17,7 +17,7 @@ use crate::linux::kernel::credentials::Capability;
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::{File, Kind};
 use crate::linux::timing::POLL_TIME;
-use crate::model::disk::{Change, Done, Handle, OpenOptions};
+use crate::model::disk::{Done, Handle, OpenOptions, Request, SystemWrite};
 use crate::time;
 
 /// The alignment that `O_DIRECT` demands, and the unit of `st_blocks`.
@@ -65,7 +65,6 @@ impl Drop for Moving<'_> {
 pub(super) fn disk_options(is_regular: bool) -> OpenOptions {
     let mut options = OpenOptions::new();
     options.read(true).write(is_regular);
-    options.counts_partial_writes = true;
     options
 }
 
@@ -244,11 +243,19 @@ impl InodeFile {
         let mut start = self.start_of_write(flags, offset)?;
         let mut count = bytes.len();
         check_alignment(flags, start, count)?;
-        let write = match flags.has(libc::O_APPEND) {
-            true => Change::Append(on_disk.handle, bytes.to_vec()),
-            false => Change::Write(on_disk.handle, bytes.to_vec(), start),
+        let write = SystemWrite {
+            handle: on_disk.handle,
+            data: bytes.to_vec(),
+            offset: (!flags.has(libc::O_APPEND)).then_some(start),
+            is_direct: flags.has(libc::O_DIRECT),
         };
-        match disks::change(write).await? {
+        let written = disks::request(Request::Write(write)).await;
+        if written.is_err() && flags.has(libc::O_DIRECT) {
+            // It may have overwritten some blocks.
+            self.files.mappings.collect(self.id, start..start + count as u64);
+            self.files.mappings.refresh(self.id, start..start + count as u64);
+        }
+        match written? {
             Done::At(at) => start = at,
             Done::Wrote(part) => count = part,
             Done::Unit | Done::Opened(_) => {}

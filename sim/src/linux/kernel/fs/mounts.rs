@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::place::Place;
 use super::status::BLOCK;
-use super::{Files, with_disk};
+use super::{Files, disks};
 use crate::linux::kernel::abi::{Ptr, c_struct, zeroed};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::Result;
@@ -12,6 +12,9 @@ use crate::model::container::Storage;
 
 /// The free space of a disk without a capacity.
 const TERABYTE: u64 = 1 << 40;
+
+/// A program that sees less free space than this has met a full disk.
+const LOW_SPACE: u64 = 1 << 20;
 
 pub(super) const SHARED_MEMORY: &str = "/dev/shm";
 
@@ -124,15 +127,22 @@ impl Caller<'_> {
             ..zeroed()
         };
         if place.is_in_overlay() {
-            with_disk(|disk| {
-                let free =
-                    disk.free_bytes().unwrap_or(TERABYTE.saturating_sub(disk.used()).max(TERABYTE / 2));
-                found.blocks = disk.used().saturating_add(free) / BLOCK;
+            let is_low = disks::with(place.status.disk, |disk| {
+                let is_on_disk = mount != Mount::SharedMemory;
+                let limit = disk.free_bytes().filter(|_| is_on_disk);
+                let used = if is_on_disk { disk.occupied_bytes() } else { 0 };
+                let free = limit.unwrap_or(TERABYTE.saturating_sub(used).max(TERABYTE / 2));
+                found.blocks = used.saturating_add(free) / BLOCK;
                 found.free_blocks = free / BLOCK;
                 found.available_blocks = free / BLOCK;
                 found.inodes = TERABYTE / BLOCK;
                 found.free_inodes = found.inodes - disk.inode_count();
+                is_on_disk && (disk.is_filled() || free < LOW_SPACE)
             })?;
+            // A server may stop when it sees that space is low, before any of its calls has failed.
+            if is_low {
+                disks::note_disk_fault();
+            }
         }
         self.memory.put(out, &found).map(|()| 0)
     }

@@ -175,7 +175,6 @@ impl Kernel {
 
     /// Prepares the disk of the running node for a linked process.
     pub(crate) fn mount_for_linked(&self) -> Result<()> {
-        with_disk(|disk| disk.interrupts_between_blocks = true)?;
         self.files.provide_shared("/tmp", Volume::Root).map(drop)
     }
 }

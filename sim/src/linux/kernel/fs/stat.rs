@@ -62,8 +62,9 @@ impl Caller<'_> {
         let Status { mount, ino, file_type, links, size, rdev, attributes, .. } = place.status;
         let size = if place.is_directory() && place.is_in_overlay() { BLOCK } else { size };
         let stored = match place.entry {
-            Entry::Disk(number) if self.kernel.files.knows_holes(&place.status) => {
-                with_disk_of(number, |disk| disk.stored_bytes(number))?
+            Entry::Disk(number) if place.status.is_regular() => {
+                let allocated = with_disk_of(number, |disk| disk.allocated_bytes(number))?;
+                if self.kernel.files.knows_holes(&place.status) { allocated } else { allocated.max(size) }
             }
             _ if place.is_symlink() => 0,
             _ => size,
@@ -78,7 +79,7 @@ impl Caller<'_> {
             rdev,
             size,
             blksize: BLOCK,
-            blocks: stored.max(attributes.allocated).next_multiple_of(BLOCK) / SECTOR,
+            blocks: stored.next_multiple_of(BLOCK) / SECTOR,
             atime: time(attributes.accessed),
             mtime: time(attributes.modified),
             ctime: time(attributes.changed),

@@ -1,6 +1,7 @@
 //! The calls that make data durable, and those that only seem to.
 
 use std::ffi::c_int;
+use std::io;
 use std::ops::Range;
 use std::path::Path;
 
@@ -11,8 +12,8 @@ use crate::engine::with_world;
 use crate::linux::kernel::abi::Fd;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Result, ensure, errno};
-use crate::linux::kernel::file::Kind;
-use crate::model::disk::{Calm, Change, FileSystem, Request, Volume};
+use crate::linux::kernel::file::{File, Kind};
+use crate::model::disk::{Calm, Change, Disk, FileSystem, Handle, Request, Volume};
 
 /// The part of a file that a call makes durable.
 pub(in crate::linux::kernel) enum Synced {
@@ -67,6 +68,13 @@ impl InodeFile {
     }
 }
 
+/// Fails if `take` finds a failed write-back that an open file has not yet reported.
+fn report_error(file: &File, take: fn(&mut Disk, Handle) -> io::Result<()>) -> Result<()> {
+    let Some(on_disk) = file.inode().and_then(|file| file.on_disk().ok()) else { return Ok(()) };
+    let taken = with_disk_of(on_disk.number, |disk| take(disk, on_disk.handle))?;
+    Ok(taken.inspect_err(|_| disks::note_disk_fault())?)
+}
+
 impl Caller<'_> {
     pub(in crate::linux::kernel) async fn fsync(&self, fd: Fd) -> Result {
         self.sync_fd(fd, Synced::Everything).await
@@ -84,18 +92,24 @@ impl Caller<'_> {
         }
     }
 
+    /// `sync` cannot fail. The next `fsync` of each file reports what was lost.
     pub(in crate::linux::kernel) async fn sync(&self) -> Result {
+        _ = self.sync_disks().await;
+        Ok(0)
+    }
+
+    async fn sync_disks(&self) -> Result<()> {
         self.kernel.files.mappings.collect_all(self.process.node);
-        disks::sync_all().await.map(|()| 0)
+        disks::sync_all().await
     }
 
     pub(in crate::linux::kernel) async fn syncfs(&self, fd: Fd) -> Result {
-        let place = self.opened_place(fd)?;
-        if place.is_in_overlay() && place.status.attributes.volume != Volume::Memory {
-            self.sync().await
-        } else {
-            Ok(0)
+        let (file, place) = (self.file(fd)?, self.opened_place(fd)?);
+        if !place.is_in_overlay() || place.status.attributes.volume == Volume::Memory {
+            return Ok(0);
         }
+        let synced = self.sync_disks().await;
+        report_error(&file, Disk::take_write_back_error_of_disk).and(synced).map(|()| 0)
     }
 
     pub(in crate::linux::kernel) fn sync_file_range(
@@ -113,7 +127,11 @@ impl Caller<'_> {
             flags & !VALID == 0 && offset >= 0 && length >= 0 && offset.checked_add(length).is_some(),
             libc::EINVAL,
         )?;
-        ensure(file.position().is_some(), libc::ESPIPE).map(|()| 0)
+        ensure(file.position().is_some(), libc::ESPIPE)?;
+        if flags & !libc::SYNC_FILE_RANGE_WRITE != 0 {
+            report_error(&file, Disk::take_write_back_error)?;
+        }
+        Ok(0)
     }
 
     pub(in crate::linux::kernel) fn fadvise(

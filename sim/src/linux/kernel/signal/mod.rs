@@ -264,6 +264,13 @@ impl Caller<'_> {
         );
     }
 
+    /// Returns whether a signal whose default action ends a process would do so if the caller raised it.
+    pub(super) fn is_ended_by(&self, signal: c_int) -> bool {
+        self.process.signals.action(signal).handler == libc::SIG_DFL as u64
+            && !self.process.ignores(signal)
+            && self.thread.signals.mask.get() & bit(signal) == 0
+    }
+
     /// Returns whether a signal ends a wait. If not, the next one wakes `waker`.
     pub(crate) fn is_interrupted(&self, waker: &Waker) -> bool {
         let own = &self.thread.signals;

@@ -73,6 +73,9 @@ impl Caller<'_> {
             self.check_support(row)?;
         }
         let began = self.kernel.files.time_if_mapped();
+        if began.is_some() && !self.process.is_linked() && self.signal_stores_without_space() {
+            return errno(libc::EINTR);
+        }
         let result = match part {
             Part::Files => files::answer(self, row.call, &call.arguments).await,
             Part::Sockets => sockets::answer(self, row.call, &call.arguments).await,
@@ -80,8 +83,12 @@ impl Caller<'_> {
             Part::Processes => processes::answer(self, row.call, &call.arguments).await,
             Part::Absent => absent::answer(self, row.call, &call.arguments).await,
         };
-        if let Some(began) = began {
-            self.kernel.files.write_back_mappings(began);
+        // A call in which no time has passed may come from a memory allocator, which must not be re-entered.
+        if let Some(now) =
+            began.and_then(|began| self.kernel.files.time_if_mapped().filter(|now| *now > began))
+        {
+            self.kernel.files.write_back_mappings(now);
+            self.signal_stores_without_space();
         }
         if !matches!(result, Err(Failure::Native)) {
             crate::engine::with_world(|world| world.activity.system_calls += 1);

@@ -24,6 +24,7 @@ use crate::model::collect::CollectByInsert;
 use crate::model::disk::Disk;
 
 mod calls;
+mod full_disk;
 pub(super) mod origins;
 mod write_back;
 
@@ -75,6 +76,7 @@ struct Mirror {
     /// The virtual time of the last periodic write-back, or of this mirror's creation before the
     /// first one.
     written_back_at: Cell<u64>,
+    space: Cell<full_disk::Space>,
 }
 
 /// Calls `act` with the disk of a node, also when its process has just ended.
@@ -127,7 +129,11 @@ impl Mirror {
             known: RefCell::default(),
             is_writable: false.into(),
             written_back_at: with_world(|world| world.now).into(),
+            space: Cell::default(),
         };
+        if mirror.is_on_filled_disk() {
+            mirror.space.set(full_disk::Space::Watched);
+        }
         mirror.refresh(0..u64::MAX);
         Ok(Rc::new(mirror))
     }
@@ -167,6 +173,9 @@ impl Mirror {
                 break;
             };
             at = data / PAGE * PAGE;
+            if at >= range.end {
+                break;
+            }
             let count = self.memory.read_at(&mut page, at).unwrap_or(0);
             let (now, before) =
                 (&page[..count], known.get(&(at / PAGE)).map_or(&ZEROS[..count], |it| &it[..count]));
@@ -175,12 +184,15 @@ impl Mirror {
                 let (first, last) =
                     ((0..count).find(differs).unwrap_or(0), (0..count).rfind(differs).unwrap_or(0));
                 let time = Some(on_node(self.id.node, super::now));
-                with_disk_of(self.id.node, |disk| {
+                let fits = with_disk_of(self.id.node, |disk| {
                     disk.attributes_mut(self.file.number)
                         .into_iter()
                         .for_each(|it| (it.modified, it.changed) = (time, time));
-                    disk.poke(self.file.number, at + first as u64, &now[first..=last]);
+                    disk.poke(self.file.number, at + first as u64, &now[first..=last])
                 });
+                if !fits {
+                    self.space.update(full_disk::Space::after_excess);
+                }
                 known.entry(at / PAGE).or_insert_with(|| ZEROS.into())[..count].copy_from_slice(now);
             }
             at += PAGE;

@@ -37,13 +37,11 @@ impl Files {
         CONTEXT.with(|context| context.world.try_borrow().ok().map(|world| world.now))
     }
 
-    /// Writes back the mapped files that are due, after a system call that started at time `began`.
-    /// Does nothing if no virtual time has passed: such a call may come from a memory allocator,
-    /// which must not be re-entered.
-    pub(in crate::linux::kernel) fn write_back_mappings(&self, began: u64) {
+    /// Writes back the mapped files that are due at the time `now`.
+    pub(in crate::linux::kernel) fn write_back_mappings(&self, now: u64) {
         const SCAN_INTERVAL: u64 = 1_000_000_000;
         let next_scan = &self.mappings.next_scan;
-        if let Some(now) = self.time_if_mapped().filter(|now| *now > began && *now >= next_scan.get()) {
+        if now >= next_scan.get() {
             next_scan.set(now.saturating_add(SCAN_INTERVAL));
             self.mappings.mirrors(|it| it.may_write).iter().for_each(|mirror| mirror.write_back_if_due());
         }
