@@ -33,7 +33,13 @@ fn campaign(story: &str, options: &[&str]) -> Value {
 /// Asserts that some seeds find a bug, and that none of them has the plain value of this dimension.
 #[track_caller]
 fn needs(story: &str, bug: &str, dimension: &str, plain: &str) {
-    let tally = campaign(story, &[&format!("--bug={bug}")]);
+    // The watch also lets time pass, so it is only on where it is the subject.
+    let watch = if dimension == "watch" {
+        "--setting=conditions.time-scale=1"
+    } else {
+        "--setting=conditions.watch=brief"
+    };
+    let tally = campaign(story, &[&format!("--bug={bug}"), watch]);
     let of_plain = &tally["tested"]["exercised"]["conditions"][dimension][plain];
     assert!(tally["safety_violated"].as_u64() > Some(0), "{tally}");
     assert!(of_plain["runs"].as_u64() > Some(0) && of_plain["failed"] == 0, "{tally}");
@@ -100,6 +106,11 @@ fn idle_periods_let_a_timer_fire() {
 }
 
 #[test]
+fn the_watch_lets_a_timer_fire() {
+    needs("store", "timer", "watch", "brief");
+}
+
+#[test]
 fn a_dense_load_fills_the_journals() {
     needs("store", "skips-a-journal", "load", "steady");
 }
@@ -112,7 +123,8 @@ fn faults_begin_while_the_cluster_forms() {
 #[test]
 fn a_failure_names_its_conditions_and_shrinking_removes_the_others() {
     let folder = tempfile::tempdir().unwrap();
-    let fuzz = "stormglass fuzz story/conditions/store --bug=timer --from=0 --seeds=24 --jobs=1 -v";
+    let fuzz = "stormglass fuzz story/conditions/store --bug=timer --from=0 --seeds=24 --jobs=1 -v \
+                --setting=conditions.watch=brief";
     let ran = run(folder.path(), &fuzz.split(' ').collect::<Vec<_>>());
     let ran =
         ran.has(1, &["conditions: idle periods make the storm", "failed runs by time-scale: 1 (0 of 12)"]);
@@ -245,6 +257,95 @@ async fn library(stage: Stage) {
 #[test]
 fn an_abandoned_call_of_a_library_is_cancelled() {
     needs("library", "keeps-mark", "cancellation", "off");
+}
+
+/// A connection takes a hundred times as long as a call, and so longer than the time after which one is abandoned.
+#[story(edition = 3, from = 0, seeds = 1, native = true)]
+async fn slow_connections(stage: Stage) {
+    stage.condition("cancellation", "on");
+    let map = RefCell::new(BTreeMap::new());
+    let weather = Weather::lasting(3 * SECOND, 3 * SECOND).with(Kind::Stalls).crashes();
+    let connect = async |_| {
+        sleep(100 * MILLISECOND).await;
+        Ok(())
+    };
+    let call = async move |_: &mut (), op| {
+        sleep(MILLISECOND).await;
+        Ok(match op {
+            KvOp::Get { key } => map.borrow().get(&key).cloned(),
+            KvOp::Put { key, value } => map.borrow_mut().insert(key, value),
+        })
+    };
+    let cluster = stage.cluster().weather(weather).nodes("n", 1, |_| pending::<()>());
+    cluster.run_with(Workload::kv(), connect, call).await;
+}
+
+#[test]
+fn a_server_is_not_blamed_for_the_connection_of_an_abandoned_call() {
+    let tested = campaign("slow_connections", &[])["tested"].to_string();
+    assert!(tested.contains("abandoned call") && !tested.contains("accepted no connection"), "{tested}");
+}
+
+/// After a disk error, the library fails all calls: indefinitely, or with `resumes` for a second.
+#[story(edition = 3, from = 0, seeds = 2)]
+async fn poisoned(stage: Stage) {
+    let pause = if stage.setting("resumes", [false, true]) { SECOND } else { 10_000 * SECOND };
+    let cluster = stage.cluster().weather(Weather::lasting(3 * SECOND, 3 * SECOND).with(Kind::WriteErrors));
+    let open = async |_| Ok(Mutex::new(None::<tokio::time::Instant>));
+    let run = cluster.embedded("n", 1, open).run(Workload::kv(), async move |failed_at, op| {
+        let mut failed_at = failed_at.lock().await;
+        if failed_at.is_some_and(|at| at.elapsed() < pause) {
+            return Err("the library is poisoned".into());
+        }
+        let (KvOp::Get { key } | KvOp::Put { key, .. }) = &op;
+        let previous = std::fs::read_to_string(key).ok();
+        if let KvOp::Put { value, .. } = &op {
+            std::fs::write("new", value).inspect_err(|_| *failed_at = Some(tokio::time::Instant::now()))?;
+            std::fs::rename("new", key)?;
+        }
+        Ok(previous)
+    });
+    run.await;
+}
+
+#[test]
+fn a_library_is_opened_again_only_if_it_does_not_resume() {
+    for (resumes, is_restarted) in [(true, false), (false, true)] {
+        let tally = campaign("poisoned", &[&format!("--setting=resumes={resumes}")]);
+        let notes = tally["tested"]["notes"].to_string();
+        assert_eq!(tally["holds"], 24, "{tally}");
+        assert_eq!(notes.contains("only after the simulated operator's restart"), is_restarted, "{notes}");
+    }
+}
+
+/// The server stops saving at a disk error, but stays up.
+#[story(edition = 3, from = 0, seeds = 4, native = true, catches = ["has-no-operator"])]
+async fn stuck(stage: Stage) {
+    if stage.bug().is_some() {
+        stage.without_operator();
+    }
+    let (world, saved_at) = (stage.world(), Rc::new(Cell::new(Duration::ZERO)));
+    let of_server = saved_at.clone();
+    let server = world.node("n1", move || {
+        let saved_at = of_server.clone();
+        async move {
+            while fs::write("state", [0; 1000]).await.is_ok() {
+                saved_at.set(world.now());
+                sleep(20 * MILLISECOND).await;
+            }
+            pending::<()>().await
+        }
+    });
+    stage.storm(Weather::lasting(3 * SECOND, 3 * SECOND).with(Kind::WriteErrors), &[server], &[]).await;
+    let calm_at = world.now();
+    sleep(SECOND).await;
+    stage.claim(saved_at.get() > calm_at, "the server saves again", String::new);
+}
+
+#[test]
+fn the_restart_of_a_stuck_server_is_named() {
+    let notes = campaign("stuck", &[])["tested"]["notes"].to_string();
+    assert!(notes.contains("n1 stayed up after a disk error"), "{notes}");
 }
 
 /// The server panics at a disk error, which is as good as exiting. It must be running again after the storm.

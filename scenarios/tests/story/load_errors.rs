@@ -102,16 +102,11 @@ fn errors_that_outlast_the_faults_prevent_a_pass() {
 }
 
 #[test]
-fn an_earlier_edition_only_warns() {
-    for variant in ["every-fourth", "large-values"] {
-        fuzz("earlier", variant).has(0, &["fails more often", "no worker"]);
-    }
-}
-
-#[test]
 fn no_sample_can_fail_an_earlier_edition() {
     fuzz("binding", "fragile").has(1, &["only a sample"]);
-    fuzz("earlier", "fragile").has(0, &[]);
+    for variant in ["fragile", "every-fourth"] {
+        fuzz("earlier", variant).has(0, &[]);
+    }
 }
 
 #[test]

@@ -32,6 +32,7 @@ pub(super) struct Storm {
     may_stretch: bool,
     /// Whether the story lets seeds inject faults while the cluster forms.
     pub(super) may_begin_early: bool,
+    pub(super) has_operator: bool,
 }
 
 /// A fault of a sequence.
@@ -94,6 +95,7 @@ impl Storm {
             spared_files: spared_files(faults)?,
             nodes: positions,
             sequence: Vec::new(),
+            has_operator: faults.operator.unwrap_or(true),
             may_stretch: faults.storm.is_none(),
             may_begin_early: file.edition.draws_conditions
                 && faults.after.is_none()

@@ -260,6 +260,8 @@ pub(super) struct Faults {
     pub(super) minority_stays_down: Option<Spanned<Time>>,
     /// The names of the files whose changes trigger no fault, with `*` for any text; `*.pid` and `*.lock` by default.
     pub(super) spared_files: Option<Spanned<Vec<String>>>,
+    /// Whether a simulated operator restarts a server that exits or stays stuck after a disk error, in edition 3.
+    pub(super) operator: Option<bool>,
 }
 
 /// One fault of a fixed sequence.

@@ -10,6 +10,11 @@ pub(crate) const TESTS: &[Test] = &[
     ("actions::random_commands_take_turns_on_their_own_nodes", random_commands_take_turns_on_their_own_nodes),
     ("actions::a_half_done_command_is_completed", a_half_done_command_is_completed),
     ("actions::a_completed_command_must_keep_the_data", a_completed_command_must_keep_the_data),
+    ("actions::only_a_command_that_has_begun_is_half_done", only_a_command_that_has_begun_is_half_done),
+    (
+        "actions::a_command_is_half_done_although_another_server_took_it",
+        a_command_is_half_done_although_another_server_took_it,
+    ),
     ("actions::a_member_is_replaced", a_member_is_replaced),
     ("actions::a_member_that_quits_has_not_converged", a_member_that_quits_has_not_converged),
     ("actions::a_change_must_finish", a_change_must_finish),
@@ -62,6 +67,26 @@ fn a_half_done_command_is_completed() {
     for last_step in ["true", "rm open; false", ": >stop"] {
         half_done(last_step, stops).unwrap().code(2).stdout("have the same state");
     }
+}
+
+/// `db1` differs since its restart, which is a bug. `repair` would hide that, but it was due while `db1` was down.
+fn only_a_command_that_has_begun_is_half_done() {
+    let toml = format!(
+        "edition = 3\n{NODES}state = ['sh', '-c', 'echo files; ls stale || true']\nstatic-state = true
+        commands.repair = 'rm -f stale'\n[faults]\nsequence = [
+        {{ at = '1s', kind = 'crashes', nodes = ['db1'], for = '2s' }}, {{ at = '2s', kind = 'commands', nodes = ['db1'] }}]"
+    );
+    let server = format!("[ -e started ] && : >stale; : >started; {SERVER}");
+    let Some(ran) = run(&toml, &server) else { return };
+    ran.code(2).stdout("have the same state");
+}
+
+/// `move` stops midway the first time that `db1` runs it, and then succeeds on `db2`.
+fn a_command_is_half_done_although_another_server_took_it() {
+    let keys = "state = ['sh', '-c', 'echo files; ls open || true']\nstatic-state = true\ntry-others = 'move'
+        commands.move = ['sh', '-c', 'if [ {name} = db1 ] && [ ! -e open ]; then : >open; false; else rm -f open; fi']";
+    let Some(ran) = run(&format!("edition = 3\n{}", once("commands", keys)), SERVER) else { return };
+    ran.code(0).stdout("agreed only after the failed action `move` was repeated");
 }
 
 /// `move` fails at first. Its repetition makes the replicas agree, but deletes all values, which the reads must notice.

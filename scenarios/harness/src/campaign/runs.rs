@@ -11,7 +11,7 @@ use super::{
     AssignedRun, BudgetGate, Campaign, KnownFailures, Pool, RunRequest, SavedRun, StoryTally, cannot_write,
     write_atomically,
 };
-use crate::outcome::{Failure, RoleCounts, RunOptions, RunResult, Tolerance};
+use crate::outcome::{Failure, RunOptions, RunResult, Tolerance};
 use crate::run::source_coverage;
 use crate::story::Story;
 use crate::support::CommandError;
@@ -92,7 +92,7 @@ impl Campaign {
         });
         for outcome in pool.run_all(requests.collect())? {
             if stories.iter().any(|story| story.needs_role_counts && story.name() == outcome.story) {
-                let counts = RoleCounts::of(&outcome.examination, &outcome.failures);
+                let counts = outcome.baseline().unwrap_or_default().roles();
                 self.role_counts.insert(outcome.story.clone(), counts);
             }
             for tally in self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story) {

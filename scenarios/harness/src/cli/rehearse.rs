@@ -8,7 +8,7 @@ use clap::Args;
 use super::subject::RunArgs;
 use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, RunRequest};
-use crate::outcome::{PinnedSettings, RunPass, RunResult, Verdict};
+use crate::outcome::{PinnedSettings, RunResult, Verdict};
 use crate::report;
 use crate::run::Catalog;
 use crate::run::passes::REHEARSAL_SEED;
@@ -32,14 +32,13 @@ impl RehearseCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let with_faults = self.run.select(stories, Some(REHEARSAL_SEED))?.request;
         let rehearsal = RunRequest {
-            pass: RunPass::REHEARSAL,
             shows_logs: self.logs,
             schedule: with_faults.schedule,
             rules: with_faults.rules.clone(),
             ..RunRequest::new(&with_faults.story, with_faults.seed, with_faults.bug.as_deref())
         };
-        let outcome = run_one(rehearsal, self.limits)?;
-        let examination = &outcome.examination;
+        let outcome = run_one(rehearsal.into_rehearsal(), self.limits)?;
+        let examination = &outcome.examination.rehearsal;
         let story = shell_word(&with_faults.story);
         // A story that supports no rehearsal ignores the request for one, and leaves `has_begun` unset.
         if !examination.has_begun && outcome.violation().is_none() {
@@ -77,14 +76,13 @@ impl RehearseCommand {
 
     fn measure_cpu_time(&self, request: RunRequest) -> CommandResult<Duration> {
         let mut pool = self.limits.pool(1);
-        // A first pass alone is the seed with its faults, without a comparison with the rehearsal.
-        pool.run_all(vec![RunRequest { pass: RunPass::First, ..request }])?;
+        pool.run_all(vec![request.into_first_pass()])?;
         Ok(Duration::from_secs_f64(pool.cpu_seconds().get()))
     }
 }
 
 fn conclusion(outcome: &RunResult) -> String {
-    let steps = &outcome.examination.transcript;
+    let steps = &outcome.examination.rehearsal.transcript;
     match steps.iter().filter(|step| !step.ok).count() {
         0 if steps.len() == 1 => {
             "result: ok. The test passes without faults, and has no generated operation or action to try"

@@ -103,6 +103,13 @@ pub(super) struct NoReply {
     pub(super) source: ErrorSource,
 }
 
+/// The timeouts of the two steps of a request.
+#[derive(Clone, Copy)]
+pub(super) struct CallLimits {
+    pub(super) connect: Duration,
+    pub(super) reply: Duration,
+}
+
 /// One client's connections, and the task on which it calls the user's functions.
 pub(super) struct Caller<C, Op, Reply> {
     functions: Rc<UserFunctions<C, Op, Reply>>,
@@ -140,14 +147,18 @@ impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
         Caller { functions, sessions: BTreeMap::new(), latest_session: 0, worker: CallTask::default() }
     }
 
-    /// Tries an operation on one server, and first connects to it if necessary. Each of the two may take `limit`.
-    pub(super) async fn call(&mut self, server: u64, op: Op, limit: Duration) -> Result<Reply, NoReply> {
+    /// Tries an operation on one server, and first connects to it if necessary.
+    pub(super) async fn call(&mut self, server: u64, op: Op, limits: CallLimits) -> Result<Reply, NoReply> {
+        let limit = limits.reply;
         let functions = self.functions.clone();
         let mut session = match self.sessions.remove(&server) {
             Some(session) => session,
             None => {
                 self.latest_session = functions.sessions.replace(functions.sessions.get() + 1);
-                ClientSession { connection: self.connect(server, limit).await?, number: self.latest_session }
+                ClientSession {
+                    connection: self.connect(server, limits.connect).await?,
+                    number: self.latest_session,
+                }
             }
         };
         self.latest_session = session.number;

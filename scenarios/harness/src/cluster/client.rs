@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::caller::{Caller, UserFunctions};
+use super::caller::{CallLimits, Caller, UserFunctions};
 use super::engine::{
     Adapter, CatchUp, ErrorSource, OpEnding, OpMeter, ProbeEnd, ProbeLog, Purpose, RehearsalStep,
 };
@@ -39,6 +39,8 @@ pub(super) struct ClientSetup<C, Op, Reply> {
     /// How long final reads may still wait for a replica that lags.
     pub(super) catch_up: CatchUp,
     pub(super) deadline: Duration,
+    /// The usual timeout of a request.
+    pub(super) timeout: Duration,
 }
 
 pub(super) struct RustClient<C, Op, Reply> {
@@ -128,10 +130,13 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
         }
         let mut tries_left = if only.is_some() { 1 } else { members.len() };
         let mut error_source = ErrorSource::Program;
+        // An abandoned call has a short `limit`. It must not cut off the connection, for which the server would be blamed.
+        let connect = if purpose == Purpose::Workload { limit.max(shared.timeout) } else { limit };
         let ending = loop {
             let index = only.unwrap_or(self.server);
             let (server, sent_at) = (shared.servers[index], world.now());
-            let result = self.caller.call(index as u64 + 1, op.clone(), limit).await;
+            let result =
+                self.caller.call(index as u64 + 1, op.clone(), CallLimits { connect, reply: limit }).await;
             history.set_session(&call, self.caller.latest_session, purpose);
             let error = match result {
                 Ok(reply) => {

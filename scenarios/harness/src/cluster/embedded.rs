@@ -20,6 +20,7 @@ use tokio::sync::oneshot;
 use super::caller::{CallError, UserFunctions};
 use super::library::{CallQueue, Library, LibraryCall};
 use super::{Change, Cluster, ConnectionMode, Membership, OpError, Remote, Workload};
+use crate::outcome::merge::restart_warning;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
 
@@ -330,17 +331,19 @@ impl<H: Send + Sync + 'static> Embedded<H> {
                 Err(_) => return Err(CallError::Prevented("the process has died during the call")),
             }
         };
+        let context = self.stage.context();
+        let operator = context.faults.operator();
         match result {
-            Ok(_) => self.stage.context().faults.note_ready(node, called_at),
-            // Many storage engines fail all work after a disk error, until they are opened again.
-            Err(OpError::Other(_) | OpError::Unknown)
-                if link.is_alive(world)
-                    && world.had_disk_fault(node)
-                    && self.stage.context().faults.fault_of(node).is_none() =>
-            {
-                super::supervisor::restart(world, node);
+            Ok(_) => {
+                context.faults.note_ready(node, called_at);
+                operator.inspect(|operator| operator.note_successful_call(node));
             }
-            Err(_) => {}
+            Err(OpError::Other(_) | OpError::Unknown) => {
+                if link.is_alive(world) && operator.is_some_and(|operator| operator.note_failed_call(node)) {
+                    context.evidence.note_outage(restart_warning(&world.name(node)));
+                }
+            }
+            Err(OpError::Refused) => {}
         }
         Ok(result?)
     }

@@ -18,7 +18,6 @@ mod member;
 mod run;
 pub(crate) mod run_history;
 mod settings;
-mod supervisor;
 pub(crate) mod workload;
 
 use std::cell::RefCell;

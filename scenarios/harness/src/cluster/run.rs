@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{LocalBoxFuture, join, join_all};
+use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, task};
 
 use super::caller::{CallTask, OnServer, UserFunctions};
 use super::client::{ClientSetup, RustClient};
@@ -19,9 +19,9 @@ use super::engine::{
 };
 use super::log_lines::watch_lines;
 use super::member::members;
-use super::supervisor::{ending_of, supervise};
 use super::workload::{CheckMethod, SharedTally, Workload};
 use super::{Cluster, ConnectionMode};
+use crate::faults::operator::ending_of;
 use crate::history::Level;
 use crate::recovery::{OperationKind, Participant, ProbeScope};
 use crate::support::printable;
@@ -61,6 +61,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
         functions: Rc::new(functions),
         catch_up: CatchUp::default(),
         deadline: cluster.deadline,
+        timeout: cluster.pace.timeout,
         servers: test.reachable_servers.clone(),
     });
     for number in 1..=test.client_count {
@@ -313,9 +314,10 @@ impl ClusterTest {
                 clients: self.clients.clone(),
                 driver: Some(self.driver.clone()),
             };
-            let supervisor = task::spawn(supervise(self.stage.clone(), self.server_nodes()));
+            if let Some(operator) = self.stage.context().faults.operator() {
+                operator.watch(&self.server_nodes());
+            }
             self.phases.run(&participants, self).await;
-            supervisor.abort();
         })
     }
 

@@ -169,8 +169,8 @@ pub(crate) struct Actions {
     confirmed: BTreeSet<String>,
     /// The pairs of action and server whose latest attempt has not succeeded.
     failures: Vec<ActionFailure>,
-    /// The actions that may have stopped midway, each with the server on which it was started: its latest execution
-    /// there failed, timed out or was killed. Unlike `failures`, this omits refusals and the other servers that it asked.
+    /// The actions that may have stopped midway, each with its server: the latest attempt there failed, timed out or
+    /// was killed. Unlike `failures`, this omits refusals, and attempts that never began because the server was down.
     pub(crate) half_done: Vec<ActionFailure>,
     /// For each server, the latest of its starts after which it was seen to be ready.
     pub(super) ready_starts: BTreeMap<NodeId, u64>,
@@ -226,6 +226,18 @@ impl Actions {
         self.errors.add(QuotedError { subject, text: outcome.describe(), count: 1, source });
     }
 
+    /// Updates `half_done` after an attempt that has reached a running server.
+    pub(super) fn note_progress(&mut self, name: &str, server: NodeId, outcome: &ActionEnd) {
+        if *outcome == ActionEnd::Refused || self.all[name].is_endless {
+            return;
+        }
+        let failure = ActionFailure { name: name.into(), server };
+        self.half_done.retain(|other| *other != failure);
+        if *outcome != ActionEnd::Done {
+            self.half_done.push(failure);
+        }
+    }
+
     /// Returns whether an action could hang in a correct system: it may be endless, or have lost its peer to a fault.
     pub(crate) fn may_hang(&self, name: &str) -> bool {
         self.all.get(name).is_some_and(|action| action.ignores_timeout)
@@ -250,13 +262,8 @@ impl Actions {
 
     /// Counts the outcome of a running action, and returns how long it took.
     pub(super) fn end(&mut self, key: u64, outcome: &ActionEnd, now: Duration) -> Duration {
-        let RunningAction { name, target, since, was_struck, .. } =
+        let RunningAction { name, since, was_struck, .. } =
             self.running.remove(&key).expect("an action ends once");
-        if *outcome != ActionEnd::Refused {
-            let failure = ActionFailure { name: name.clone(), server: target };
-            self.half_done.retain(|other| *other != failure);
-            self.half_done.extend((*outcome != ActionEnd::Done).then_some(failure));
-        }
         if *outcome == ActionEnd::Done && !was_struck {
             self.confirmed.insert(name.clone());
         }

@@ -291,6 +291,13 @@ pub(super) async fn fail_disk(world: World, node: NodeId, kind: Kind, variant: u
     world.disk(node, |disk| disk.remove_fault(rule));
 }
 
+/// Fails the `nth` operation of this kind on a disk, counted from 1, if it comes before `end`.
+pub(super) async fn fail_nth_operation(world: World, node: NodeId, kind: Kind, nth: u64, end: impl Future) {
+    let rule = world.disk(node, |disk| disk.fault(FaultRule::new(disk_fault(kind)).nth(nth)));
+    end.await;
+    world.disk(node, |disk| disk.remove_fault(rule));
+}
+
 /// Changes a clock until the end of the storm.
 pub(super) fn set_clock(world: World, node: NodeId, fault: ClockFault) {
     world.skew(node, fault);
@@ -312,6 +319,16 @@ pub(super) fn terminate(world: World, node: NodeId) {
 /// Stops a node in a way that counts as no fault.
 pub(super) fn kill(world: World, node: NodeId) {
     world.stop(node);
+}
+
+/// Restarts a node in a way that counts as no fault. It may still be up, as a native node is when its function returns.
+pub(super) fn relaunch(world: World, node: NodeId) {
+    let starts = world.starts(node);
+    world.stop(node);
+    world.restart(node);
+    // A retired node stays down.
+    let restarts = world.starts(node) - starts;
+    world.activity(|activity| activity.restarts += restarts);
 }
 
 pub(super) fn stop(world: World, node: NodeId, kind: Kind) {

@@ -65,11 +65,11 @@ impl Administrator {
         // The first start of a server needs no wait.
         let ready_start = self.actions().ready_starts.get(&target).copied().unwrap_or(1);
         let must_wait = awaits_ready && self.world.starts(target) > ready_start;
-        let immediate = if must_wait { None } else { Some((action.perform)(target, limit)) };
+        let immediate = if must_wait { None } else { Some(self.attempt(&name, target, limit)) };
         drop(task::spawn(async move {
             let first = match immediate {
                 Some(attempt) => attempt.await,
-                None if this.becomes_ready(target).await => (action.perform)(target, limit).await,
+                None if this.becomes_ready(target).await => this.attempt(&name, target, limit).await,
                 None => ActionEnd::Unknown,
             };
             this.actions().note_attempt(&name, target, &first);
@@ -77,7 +77,7 @@ impl Administrator {
             for other in this.reachable(action.servers) {
                 let moves_on = action.moves_on && matches!(outcome, ActionEnd::Failed(_));
                 if other != target && (outcome == ActionEnd::Refused || moves_on && this.world.is_up(other)) {
-                    (asked, outcome) = (other, (action.perform)(other, limit).await);
+                    (asked, outcome) = (other, this.attempt(&name, other, limit).await);
                     this.actions().note_attempt(&name, asked, &outcome);
                 }
             }
@@ -86,6 +86,20 @@ impl Administrator {
             }
             this.end(job, outcome);
         }));
+    }
+
+    /// Begins one attempt at an action, and keeps track of whether it may have stopped midway.
+    fn attempt(&self, name: &str, server: NodeId, limit: Duration) -> LocalBoxFuture<'static, ActionEnd> {
+        let (this, name, can_begin) = (self.clone(), name.to_owned(), self.world.is_up(server));
+        let perform = self.actions().all[&name].perform.clone();
+        let attempt = perform(server, limit);
+        Box::pin(async move {
+            let outcome = attempt.await;
+            if can_begin {
+                this.actions().note_progress(&name, server, &outcome);
+            }
+            outcome
+        })
     }
 
     /// Waits until a server is ready, if the story can tell.
@@ -105,11 +119,13 @@ impl Administrator {
     /// Retries an action that has timed out, and doubles the timeout after each attempt.
     pub(crate) fn repeat(&self, name: &str, target: NodeId) {
         let (this, job) = (self.clone(), self.begin(name, target, None));
-        let action = self.actions().all[name].clone();
+        let (administrator, name) = (self.clone(), name.to_owned());
+        let perform: PerformAction =
+            Rc::new(move |server, limit| administrator.attempt(&name, server, limit));
         drop(task::spawn(async move {
             let servers = || this.reachable(vec![target]);
             let is_final = |outcome: &ActionEnd, _| *outcome != ActionEnd::TimedOut;
-            let outcome = this.retry(job, &action.perform, &servers, &is_final).await;
+            let outcome = this.retry(job, &perform, &servers, &is_final).await;
             this.end(job, outcome);
         }));
     }

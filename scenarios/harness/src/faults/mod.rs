@@ -17,6 +17,7 @@ pub(crate) mod inject;
 pub(crate) mod log;
 mod losses;
 pub(crate) mod membership;
+pub(crate) mod operator;
 #[cfg(test)]
 mod overlap_tests;
 mod past;

@@ -36,6 +36,7 @@ impl Script {
                 rates.link = None;
             }
             rates.disks.retain(|_| keeps());
+            rates.recoveries.retain(|_| keeps());
             rates.crash_points.retain(|_| keeps());
         });
         if !keeps() {

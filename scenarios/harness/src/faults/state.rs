@@ -15,6 +15,7 @@ use super::active::{ActiveEffects, AppliedEffects};
 use super::idle::IdlePeriods;
 use super::log::FaultLog;
 use super::losses::DataLosses;
+use super::operator::OperatorState;
 use super::plan::ending::FinalRestart;
 use super::topology::Topology;
 
@@ -30,8 +31,7 @@ pub(crate) struct StormState {
     pub(crate) progress: WorkloadProgress,
     pub(crate) active: Rc<ActiveEffects>,
     pub(crate) idle: Rc<IdlePeriods>,
-    /// Whether a server is restarted after a disk error.
-    pub(super) has_operator: bool,
+    pub(crate) operator: OperatorState,
     pub(crate) record: FaultLog,
     pub(crate) losses: DataLosses,
     /// The servers that were killed because they did not stop in time after SIGTERM, until their exit is recorded.
@@ -49,8 +49,8 @@ pub(crate) struct StormState {
 }
 
 impl StormState {
-    pub(crate) fn new(has_operator: bool) -> Self {
-        Self { has_operator, actions: Actions::new(), ..Self::default() }
+    pub(crate) fn new(operator: OperatorState) -> Self {
+        Self { operator, actions: Actions::new(), ..Self::default() }
     }
 
     pub(crate) fn is_stopped(&self, server: NodeId) -> bool {

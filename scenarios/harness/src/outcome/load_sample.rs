@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ErrorCounts, QuotedError};
+use super::{ErrorCounts, Health, QuotedError};
 
 /// Requests of a workload that are alike in name and size, and so should fail equally often.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,8 @@ pub enum RequestClass {
     LargeValue,
     /// Any write of a value that is larger still.
     HugeValue,
+    /// A plain read or write of the watch, which sends them seconds apart.
+    Sparse,
 }
 
 impl RequestClass {
@@ -26,13 +28,13 @@ impl RequestClass {
     pub const HUGE: usize = 16 << 10;
 
     pub(crate) fn is_small(&self) -> bool {
-        matches!(self, Self::Read(_) | Self::Write(_))
+        matches!(self, Self::Read(_) | Self::Write(_) | Self::Sparse)
     }
 
     pub(crate) fn name(&self) -> Option<&str> {
         match self {
             Self::Read(name) | Self::Write(name) | Self::WideWrite(name) => Some(name),
-            Self::LargeValue | Self::HugeValue => None,
+            Self::LargeValue | Self::HugeValue | Self::Sparse => None,
         }
     }
 }
@@ -44,6 +46,7 @@ impl fmt::Display for RequestClass {
             Self::WideWrite(name) => write!(f, "`{name}` of several keys"),
             Self::LargeValue => f.write_str("write of a large value"),
             Self::HugeValue => write!(f, "write of {} KiB or more", Self::HUGE >> 10),
+            Self::Sparse => f.write_str("request in the following minutes"),
         }
     }
 }
@@ -80,9 +83,9 @@ impl LoadSample {
         (self.requests, self.failures, self.errors) = Default::default();
     }
 
-    /// Returns whether more requests fail than in `before`. A correct system may refuse a share of them, and errors
+    /// Returns `Broken` if more requests fail than in `before`. A correct system may refuse a share of them, and errors
     /// come in bursts, so the share of all errors, or of one kind, must also have doubled.
-    pub(crate) fn is_worse_than(&self, before: &LoadSample, confidence: Confidence) -> bool {
+    pub(crate) fn compared_with(&self, before: &LoadSample, confidence: Confidence) -> Health {
         let standard_errors = match confidence {
             Confidence::Hint => 1.0,
             Confidence::Verdict => 3.5,
@@ -95,11 +98,16 @@ impl LoadSample {
             let variance = pooled * (1.0 - pooled) * (1.0 / requests + 1.0 / requests_before);
             share > factor * share_before && share - share_before >= standard_errors * variance.sqrt()
         };
-        // If more clients work, the roles are spread over more servers, each of which refuses what the others serve.
-        self.clients <= before.clients
-            && has_grown(self.failures, before.failures, 1.0)
+        let is_worse = has_grown(self.failures, before.failures, 1.0)
             && (has_grown(self.failures, before.failures, 2.0)
-                || self.errors.all().any(|error| has_grown(error.count, before.count_of(error), 2.0)))
+                || self.errors.all().any(|error| has_grown(error.count, before.count_of(error), 2.0)));
+        match is_worse {
+            _ if self.requests == 0 || before.requests == 0 && self.failures > 0 => Health::NoEvidence,
+            // If more clients work, the roles are spread over more servers, each of which refuses what others serve.
+            true if self.clients > before.clients => Health::NoEvidence,
+            true => Health::Broken,
+            false => Health::Healthy,
+        }
     }
 
     /// Returns the error that has grown most, compared with a sample of the same size.
@@ -137,15 +145,17 @@ mod tests {
 
     #[test]
     fn only_a_clear_growth_of_errors_is_worse() {
-        let is_worse = |after: LoadSample, before| after.is_worse_than(&before, Confidence::Verdict);
-        assert!(is_worse(sample(0, 15), sample(0, 0)));
-        assert!(is_worse(sample(90, 75), sample(120, 0)));
-        assert!(!is_worse(sample(0, 0), sample(0, 0)));
-        assert!(!is_worse(sample(0, 5), sample(0, 0)));
-        assert!(!is_worse(sample(180, 0), sample(120, 0)));
-        assert!(!is_worse(sample(0, 130), sample(120, 0)));
-        assert!(!is_worse(sample(0, 200), LoadSample { clients: 1, ..sample(0, 0) }));
-        assert!(!is_worse(sample(0, 200), LoadSample { requests: 0, ..sample(0, 0) }));
+        let judge = |after: LoadSample, before| after.compared_with(&before, Confidence::Verdict);
+        let empty = || LoadSample { requests: 0, ..sample(0, 0) };
+        assert_eq!(judge(sample(0, 15), sample(0, 0)), Health::Broken);
+        assert_eq!(judge(sample(90, 75), sample(120, 0)), Health::Broken);
+        assert_eq!(judge(sample(0, 0), sample(0, 0)), Health::Healthy);
+        assert_eq!(judge(sample(0, 5), sample(0, 0)), Health::Healthy);
+        assert_eq!(judge(sample(180, 0), sample(120, 0)), Health::Healthy);
+        assert_eq!(judge(sample(0, 130), sample(120, 0)), Health::Healthy);
+        assert_eq!(judge(sample(0, 200), LoadSample { clients: 1, ..sample(0, 0) }), Health::NoEvidence);
+        assert_eq!(judge(sample(0, 200), empty()), Health::NoEvidence);
+        assert_eq!(judge(empty(), sample(0, 0)), Health::NoEvidence);
         assert_eq!(sample(90, 75).telling_error(&sample(120, 0)).unwrap(), "refused");
     }
 }

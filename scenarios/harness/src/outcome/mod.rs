@@ -9,9 +9,11 @@ mod kind;
 mod lineage;
 mod load_sample;
 mod mask;
+pub(crate) mod merge;
 mod missing_evidence;
 mod missing_evidence_text;
 mod options;
+mod pass;
 mod phase_costs;
 pub(crate) mod result;
 mod reworded;
@@ -38,11 +40,11 @@ pub(crate) use crate::support::is_default;
 pub(crate) use crate::support::quotes::excerpt;
 pub use crate::support::quotes::{ErrorCounts, ErrorSource, QuotedError};
 pub use clue::Clue;
-pub use examination::RehearsalStep;
 pub(crate) use examination::{
-    Baseline, Capability, Examination, Experiment, Measurement, RequestKind, RoleCounts, RunPass,
-    WorkingShare,
+    Baseline, BaselineSource, Capability, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts,
+    Suspicions, WorkingShare,
 };
+pub use examination::{Health, RehearsalStep};
 pub(crate) use exercised::UsageCounts;
 pub use failure::Failure;
 pub(crate) use failure::{StallCause, Tolerance};
@@ -51,6 +53,7 @@ pub(crate) use lineage::RunOrigin;
 pub use load_sample::RequestClass;
 pub(crate) use load_sample::{Confidence, LoadSample};
 pub use mask::without_values;
+pub(crate) use pass::{Experiment, PassPlan, RehearsalPlan, Repetitions, RunPass};
 pub(crate) use phase_costs::PhaseCosts;
 pub use result::RunResult;
 pub(crate) use setting_rules::{PinnedSettings, SettingRules};

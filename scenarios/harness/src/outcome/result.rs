@@ -6,8 +6,8 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use super::{
-    Clue, EventCounts, Failure, FailureSignature, MissingEvidence, RunOptions, RunOrigin, StoryKind, Tested,
-    Tolerance, Verdict, Violation, ViolationKind, is_default,
+    Baseline, BaselineSource, Clue, EventCounts, Failure, FailureSignature, MissingEvidence, RunOptions,
+    RunOrigin, StoryKind, Tested, Tolerance, Verdict, Violation, ViolationKind, is_default,
 };
 use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::support::{printable, shell_word};
@@ -83,6 +83,23 @@ impl RunResult {
     /// Returns the role counts with which to repeat the run, or `None` if its process died before reporting them.
     pub(crate) fn known_role_counts(&self) -> Option<super::RoleCounts> {
         self.digest.map(|_| self.role_counts.clone())
+    }
+
+    /// Returns what works in this run, if it is a rehearsal that got so far.
+    pub(crate) fn baseline(&self) -> Option<Baseline> {
+        let is_new = |failure: &Failure| failure.verdict.is_failure() && !self.rules.knows(failure);
+        let source = match self.verdict {
+            Verdict::Holds => BaselineSource::PassedRehearsal,
+            _ if self.failures.iter().any(is_new) => BaselineSource::FailedRehearsal,
+            _ => BaselineSource::UndecidedRehearsal,
+        };
+        Some(Baseline { source, ..self.examination.rehearsal.baseline.clone()? })
+    }
+
+    /// Adds a warning that remains if the seed is executed again.
+    pub(crate) fn warn_of_outage(&mut self, warning: &str) {
+        self.tested.notes.insert(warning.to_owned(), 1);
+        self.examination.suspicions.warnings.insert(warning.to_owned());
     }
 
     /// Creates the result of a run whose process ended before it answered.

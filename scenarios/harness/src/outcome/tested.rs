@@ -56,6 +56,9 @@ pub struct Tested {
     /// The part of `exits` that no injected fault or action explains. Reports warn of these.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unexplained_exits: BTreeMap<String, u64>,
+    /// The part of `exits` that a failing or damaged disk excuses. Reports list these even without `--verbose`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub excused_exits: BTreeMap<String, u64>,
     /// The number of runs that produced each note, such as a warning about an allowed anomaly.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, u64>,
@@ -125,9 +128,23 @@ impl Tested {
         other.for_each(|group, name, count| self.count(group, name, count));
         self.exercised.add(&other.exercised);
         // Drop the texts that sort last, so that the result does not depend on the order of the runs.
-        for texts in [&mut self.exits, &mut self.unexplained_exits, &mut self.notes] {
+        for texts in [&mut self.exits, &mut self.unexplained_exits, &mut self.excused_exits, &mut self.notes]
+        {
             while texts.len() > Tested::MAX_TEXTS {
                 texts.pop_last();
+            }
+        }
+    }
+
+    /// Adds the exits that only another execution of the same seed has had.
+    pub(crate) fn keep_exits_of(&mut self, other: &Tested) {
+        for (own, others) in [
+            (&mut self.exits, &other.exits),
+            (&mut self.unexplained_exits, &other.unexplained_exits),
+            (&mut self.excused_exits, &other.excused_exits),
+        ] {
+            for (exit, count) in others {
+                own.entry(exit.clone()).or_insert(*count);
             }
         }
     }
@@ -145,6 +162,7 @@ impl Tested {
             ("checks", &self.checks),
             ("exits", &self.exits),
             ("unexplained exits", &self.unexplained_exits),
+            ("excused exits", &self.excused_exits),
             ("file systems", &self.file_systems),
             ("notes", &self.notes),
             ("missed", &self.missed),
@@ -206,6 +224,7 @@ impl Tested {
             "file systems" => self.file_systems.entry(name.to_owned()).or_default(),
             "exits" => self.exits.entry(name.to_owned()).or_default(),
             "unexplained exits" => self.unexplained_exits.entry(name.to_owned()).or_default(),
+            "excused exits" => self.excused_exits.entry(name.to_owned()).or_default(),
             "missed" => self.missed.entry(name.to_owned()).or_default(),
             "notes" => self.notes.entry(name.to_owned()).or_default(),
             "strategies" => self.strategies.entry(name.to_owned()).or_default(),

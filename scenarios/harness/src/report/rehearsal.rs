@@ -10,8 +10,10 @@ const MARGIN: usize = 9;
 
 /// Returns a line or two for each step, and the executed files.
 pub(crate) fn transcript(run: &RunResult) -> String {
-    let mut text = run.examination.transcript.iter().map(step).collect::<String>();
-    text.extend(run.examination.executed.iter().map(|path| format!("  executed {}\n", printable(path))));
+    let mut text = run.examination.rehearsal.transcript.iter().map(step).collect::<String>();
+    text.extend(
+        run.examination.rehearsal.executed.iter().map(|path| format!("  executed {}\n", printable(path))),
+    );
     text
 }
 

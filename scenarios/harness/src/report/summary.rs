@@ -7,7 +7,7 @@ use stormglass_sim::Schedule;
 
 use super::overview::threshold;
 use super::status::OverallStatus;
-use super::tested::brief_error_lines;
+use super::tested::{brief_error_lines, excuse_lines};
 use super::{FailureOverview, Overview, StoryOverview};
 use crate::campaign::{CampaignPlan, FailureRate, StoryTally};
 use crate::outcome::is_default;
@@ -158,6 +158,9 @@ impl StoryOverview<'_> {
         } else if lists_checks {
             let errors = brief_error_lines(&self.tally.tested);
             text.extend(self.checked().iter().chain(&errors).map(|text| format!("  {}\n", printable(text))));
+        }
+        if !detail.is_verbose {
+            text.extend(excuse_lines(&self.tally.tested).map(|text| line(&text, 2)));
         }
         for failure in &self.failures {
             // A failure without runs comes only from the corpus.

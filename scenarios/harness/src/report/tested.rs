@@ -41,7 +41,13 @@ pub(crate) fn brief_lines(tested: &Tested, runs: u64) -> String {
         [ok, failed, unknown] => format!("{ok} ok, {failed} failed, {unknown} unknown"),
     };
     lines.push(format!("{}; operations: {operations}", faults_line(tested)));
-    indented(lines.into_iter().chain(brief_error_lines(tested)).chain(warning_lines(tested, runs)))
+    indented(
+        lines
+            .into_iter()
+            .chain(brief_error_lines(tested))
+            .chain(excuse_lines(tested))
+            .chain(warning_lines(tested, runs)),
+    )
 }
 
 fn indented(lines: impl Iterator<Item = String>) -> String {
@@ -77,12 +83,20 @@ pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
     lines.extend(tested.errors.ranked().iter().take(MAX_LINES).map(error_line));
     let mut exits = tested.exits.clone();
     // Exits that no fault explains are printed as warnings instead.
-    exits.retain(|exit, _| !tested.unexplained_exits.contains_key(exit));
+    exits.retain(|exit, _| {
+        !tested.unexplained_exits.contains_key(exit) && !tested.excused_exits.contains_key(exit)
+    });
+    lines.extend(excuse_lines(tested));
     lines.extend(listed(&exits, &times).map(|exit| format!("exit: {exit}")));
     if tested.unread_writes > 0 {
         lines.push(format!("acknowledged writes that were not read back: {}", tested.unread_writes));
     }
     lines
+}
+
+/// Returns a line for each exit that a disk error or a loss of data has excused.
+pub(super) fn excuse_lines(tested: &Tested) -> impl Iterator<Item = String> {
+    listed(&tested.excused_exits, &times).map(|exit| format!("excused: {exit}"))
 }
 
 /// Describes an error. Only a program's own words are in quotes.
@@ -208,9 +222,9 @@ fn unsupported_line(tested: &Tested) -> Option<String> {
         .then(|| format!("unsupported, as in a kernel without them: {}", features.join(", ")))
 }
 
-/// Returns only the warnings of one run, for commands that do not print fault and operation counts.
+/// Returns only the excused exits and the warnings of one run, for commands that do not print fault and operation counts.
 pub fn remark_lines(tested: &Tested) -> Vec<String> {
-    warning_lines(tested, 1).map(|line| printable(&line)).collect()
+    excuse_lines(tested).chain(warning_lines(tested, 1)).map(|line| printable(&line)).collect()
 }
 
 #[cfg(test)]

@@ -62,6 +62,7 @@ impl EndedRun<'_> {
         // Decide the verdict.
         let (failures, mut collected) = self.check(request.traces_history && story_kind.has_code_in_worker());
         collected.facts.ended_at = self.world.now;
+        collected.examination.suspicions.clients = collected.facts.client_roles();
         let extent = self.extent();
         let exercised = exercised::of(context, &collected.facts, &activity);
         let mut conclusion = verdict::conclude(RunRecord {
@@ -77,7 +78,8 @@ impl EndedRun<'_> {
         let once = |text: String| (text, 1);
         let tested = &mut conclusion.tested;
         tested.exercised = exercised;
-        tested.exits.extend(excused_panics.into_iter().map(once));
+        tested.exits.extend(excused_panics.iter().cloned().map(once));
+        tested.excused_exits.extend(excused_panics.into_iter().map(once));
         tested.absent = executables.absent.into_iter().map(|absent| once(absent.feature)).collect_by_insert();
         tested.file_systems.extend(file_system.map(|model| once(model.name().to_owned())));
         tested.notes.extend(executables.throttled.iter().map(|node| once(limits::throttle_note(node))));

@@ -109,7 +109,12 @@ pub(crate) fn for_check(story: &Story, seed: Seed, mode: &ExecutionMode) -> RunA
         max_events: Some(u64::MAX),
         ..RunRequest::new(story.name(), seed.0, None)
     };
-    perform(story, &request, mode, |config| Sim::with(seed, config)).attempt
+    let mut last = None;
+    let outcome = passes::settle_restarts(&request, &mut |request| {
+        let attempt = perform(story, request, mode, |config| Sim::with(seed, config)).attempt;
+        last.insert(attempt).outcome.clone()
+    });
+    RunAttempt { outcome, ..last.expect("a seed runs at least once") }
 }
 
 /// Configures the simulator for a run. `new_sim` creates it, so that callers can add hooks of their own.
@@ -175,7 +180,8 @@ fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
         options: request.rules.clone(),
         story: story.rules.clone(),
         has_front_end: story.profile() != StoryKind::Linked,
-        pass: request.pass.clone(),
+        pass: request.pass.plan(),
+        live_restarts: request.live_restarts,
         role_counts: request.role_counts.clone().unwrap_or_default(),
         wants_history: request.traces_history,
     })

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
+use crate::faults::operator::LiveRestarts;
 use crate::faults::{AppliedFault, Script};
 use crate::outcome::{
     PinnedSettings, RoleCounts, RunOptions, RunOrigin, RunPass, RunResult, Verdict, Violation, is_default,
@@ -90,9 +91,12 @@ pub struct RunRequest {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
-    /// Whether the run is a rehearsal, or the first, second or only execution of its seed: see `run/passes.rs`.
+    /// The kind of execution. With the default, a worker makes all that the seed needs: see `run/passes.rs`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pass: RunPass,
+    /// When the simulated operator restarts a server that still runs after a disk error.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub live_restarts: LiveRestarts,
     /// How many servers and clients work in the rehearsal. If this is needed but not set, the worker rehearses first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role_counts: Option<RoleCounts>,
@@ -130,6 +134,20 @@ impl RunRequest {
             role_counts: run.known_role_counts(),
             ..Self::new(&run.story, run.seed, run.bug.as_deref())
         }
+    }
+
+    /// Returns the request for the rehearsal of this run, which has no faults.
+    pub(crate) fn into_rehearsal(self) -> Self {
+        Self { pass: RunPass::Rehearsal, ..self }
+    }
+
+    /// Returns the request for the seed with its faults alone, without a comparison with the rehearsal.
+    pub(crate) fn into_first_pass(self) -> Self {
+        Self { pass: RunPass::First, ..self }
+    }
+
+    pub(crate) fn is_rehearsal(&self) -> bool {
+        self.pass.plan().rehearsal.is_some()
     }
 
     pub(crate) fn under(self, schedule: Schedule) -> Self {

@@ -11,7 +11,6 @@ use stormglass_sim::process::branch::reseed;
 use stormglass_sim::{Schedule, Seed, World, guard};
 
 use super::RunRequest;
-use crate::outcome::RunPass;
 use crate::story::Story;
 use crate::story::context::{RunContext, SeedAndSchedule, planned_condition};
 use crate::support::RandomStream;
@@ -51,9 +50,9 @@ impl SeedAndSchedule {
 /// Predicts whether the run will draw the condition that faults begin while its cluster forms. Its start is then its own.
 fn may_have_early_faults(request: &RunRequest) -> bool {
     let RunRequest { seed, rules, overrides, pass, .. } = request;
-    // A rehearsal has no faults, but repeats the setup if its options keep that condition.
-    if matches!(pass, RunPass::Rehearsal { .. }) {
-        return rules.settings.kept.contains_key(&Dimension::Start.setting());
+    // A rehearsal has no faults, but may repeat the setup.
+    if let Some(rehearsal) = pass.plan().rehearsal {
+        return rehearsal.repeats_setup;
     }
     // A run that is similar to a finding has another seed, and gets the condition from an override.
     let stream = RandomStream::Setting(&Dimension::Start.setting()).to_string();

@@ -76,7 +76,7 @@ impl ObservedRun {
     ) -> RunResult {
         let mut request = self.request.clone();
         let mut run_pass = |request: &RunRequest| {
-            if request.pass.is_auxiliary() {
+            if request.is_rehearsal() {
                 let rehearsed = story_of(request);
                 return run_with_retries(
                     rehearsed.as_ref().unwrap_or(&self.story),

@@ -99,6 +99,12 @@ impl Stage {
         }
     }
 
+    /// Turns off the simulated operator, who restarts a server that exits or stays stuck after a disk error. Servers
+    /// must then recover by themselves. Call it before the storm.
+    pub fn without_operator(&self) {
+        self.context.faults.dismiss_operator();
+    }
+
     /// Counts an event that the story declared with [`Story::sometimes`](crate::Story::sometimes).
     pub fn sometimes(&self, event: &str) {
         self.context.evidence.count_event(event, 1);

@@ -21,6 +21,8 @@ pub enum Dimension {
     Cancellation,
     /// When the first faults may strike.
     Start,
+    /// For how long the system is watched after its recovery.
+    Watch,
 }
 
 /// A value of a [`Dimension`]. The table below says what each means.
@@ -41,6 +43,8 @@ pub enum Condition {
     AbandonedCalls,
     FormedCluster,
     FormingCluster,
+    BriefWatch,
+    LongWatch,
 }
 
 struct ConditionRow {
@@ -82,16 +86,25 @@ const TABLE: &[ConditionRow] = {
         row(Cancellation, AbandonedCalls,  "on",       [3, 4],   "clients abandon some calls"),
         row(Start,        FormedCluster,   "formed",   [10, 10], ""),
         row(Start,        FormingCluster,  "forming",  [2, 2],   "faults begin while the cluster forms"),
+        row(Watch,        BriefWatch,      "brief",    [4, 4],   ""),
+        row(Watch,        LongWatch,       "long",     [8, 8],   "sparse requests continue for minutes after the recovery"),
     ]
 };
 
 impl Dimension {
-    const ALL: [Self; 6] =
-        [Self::TimeScale, Self::FaultPace, Self::Load, Self::Network, Self::Cancellation, Self::Start];
+    const ALL: [Self; 7] = [
+        Self::TimeScale,
+        Self::FaultPace,
+        Self::Load,
+        Self::Network,
+        Self::Cancellation,
+        Self::Start,
+        Self::Watch,
+    ];
 
     /// Returns its name in story files and JSON.
     pub(crate) fn name(self) -> &'static str {
-        ["time-scale", "fault-pace", "load", "network", "cancellation", "start"][self as usize]
+        ["time-scale", "fault-pace", "load", "network", "cancellation", "start", "watch"][self as usize]
     }
 
     /// Returns its name for `--setting`, which is also that of its random stream.

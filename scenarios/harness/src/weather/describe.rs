@@ -46,6 +46,13 @@ impl FaultPlan {
         for disk in &self.rates.disks {
             lines.push(format!("disks: {} {}", disk.rate, disk_fault(disk.kind).name()));
         }
+        for disk in &self.rates.recoveries {
+            lines.push(format!(
+                "disks: one {} in {} of the recoveries",
+                disk_fault(disk.kind).name(),
+                disk.rate
+            ));
+        }
         lines
     }
 }

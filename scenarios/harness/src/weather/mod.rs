@@ -22,7 +22,7 @@ pub use fault_plan::FaultPlan;
 pub(crate) use fault_plan::{ClockFaults, PeriodicFault, about, draw_duration};
 pub(crate) use partition::{NetworkCut, PartitionShape};
 pub use profile::Profile;
-pub(crate) use rates::{FaultRates, PointCrashes, disk_fault, lossy_link};
+pub(crate) use rates::{DiskRate, FaultRates, PointCrashes, disk_fault, lossy_link};
 pub use strike::{Setting, Strike, Target};
 
 #[doc(hidden)]

@@ -14,6 +14,9 @@ use super::{Kind, Weather};
 pub(crate) struct FaultRates {
     pub(crate) link: Option<LinkConfig>,
     pub(crate) disks: Vec<DiskRate>,
+    /// For each kind of disk error, the share of the restarts in whose recovery it strikes once.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) recoveries: Vec<DiskRate>,
     pub(crate) crash_points: Vec<PointCrashes>,
 }
 
@@ -54,6 +57,7 @@ impl FaultRates {
             self.link = None;
         }
         self.disks.retain(|rate| weather.has(rate.kind));
+        self.recoveries.retain(|rate| weather.has(rate.kind));
         self.crash_points.retain(|crashes| {
             // Crashes at rare syncs are also planned for a weather that has only crashes or power losses.
             let may_be_planned = crashes.prefers_rare_from.is_some() || weather.has(Kind::CrashPoints);

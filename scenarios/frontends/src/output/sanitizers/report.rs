@@ -11,7 +11,7 @@ use crate::stack::{Frame, top_names};
 const MAX_LINES: usize = 1000;
 
 /// The kinds under which sanitizers report a fatal signal.
-const SIGNALS: [&str; 6] = ["SEGV", "BUS", "ILL", "FPE", "ABRT", "TRAP"];
+const SIGNALS: [&str; 4] = ["BUS", "ILL", "ABRT", "TRAP"];
 
 /// The name of an option that the runtimes of all these detectors have. No report contains it.
 const RUNTIME_MARK: &str = "strip_path_prefix";

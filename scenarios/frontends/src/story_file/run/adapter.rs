@@ -152,7 +152,9 @@ impl cluster::Adapter for Adapter {
         let run = self.run.clone();
         let server = run.setup.nodes.iter().position(|node| Some(&node.host.name) == probe.server.as_ref());
         let directed = server.filter(|_| servers_of(&run, self.member).len() > 1);
-        let purpose = Purpose::Probe(if directed.is_some() { ProbeLog::InTrace } else { keep });
+        // A directed read may reach a replica that is allowed to be stale.
+        let is_unchecked = directed.is_some() && probe.task == ProbeOp::Read;
+        let purpose = Purpose::Probe(if is_unchecked { ProbeLog::InTrace } else { keep });
         let performed = match operation {
             Operation::Own(name) => self.perform_own(name, limit).await,
             Operation::Generated(request) => self.perform_generated(request, directed, purpose, limit).await,

@@ -1,7 +1,7 @@
 //! Directs a request to one server, although adapters choose their servers themselves.
 //!
 //! An adapter that names several servers of a group gets a second process, in which one server takes the place of all.
-//! The answers of that process stay out of the history, since it may ask the wrong shard.
+//! It may ask the wrong shard, so its answers stay out of the history, except in the search for a second leader.
 
 use std::time::Duration;
 

@@ -114,6 +114,9 @@ impl ClusterFrontEnd for Started {
 impl Started {
     async fn storm(&self, storm: &Storm) {
         let run = &self.run;
+        if !storm.has_operator {
+            run.stage.without_operator();
+        }
         run.wait_for_announcement(self.clients.iter().map(|client| client.member)).await;
         sleep(storm.after).await;
         run.show_phase("the storm begins");

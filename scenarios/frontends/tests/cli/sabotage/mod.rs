@@ -5,6 +5,7 @@
 //! By default, only a sample of the cells runs. Set `STORMGLASS_SABOTAGE` to `all` to run every
 //! cell, or to any other text to run the cells whose names contain it.
 
+mod evidence;
 mod expected;
 mod pairs;
 mod partial;
@@ -26,6 +27,14 @@ pub(crate) const TESTS: &[Test] = &[
         "sabotage::maelstrom_tolerates_partial_outages_unless_it_is_strict",
         partial::maelstrom_tolerates_partial_outages_unless_it_is_strict,
     ),
+    ("sabotage::worse_never_passes", evidence::worse_never_passes),
+    (
+        "sabotage::a_later_edition_never_silently_passes_what_an_earlier_one_rejects",
+        evidence::a_later_edition_never_silently_passes_what_an_earlier_one_rejects,
+    ),
+    ("sabotage::the_operator_looks_before_acting", evidence::the_operator_looks_before_acting),
+    ("sabotage::disk_errors_reach_recoveries", evidence::disk_errors_reach_recoveries),
+    ("sabotage::a_slow_second_leader_is_found", evidence::a_slow_second_leader_is_found),
     ("sabotage::look_alikes_of_outages_pass", partial::look_alikes_of_outages_pass),
     ("sabotage::an_idle_server_must_be_declared", partial::an_idle_server_must_be_declared),
     ("sabotage::a_state_must_be_that_of_its_own_server", partial::a_state_must_be_that_of_its_own_server),

@@ -17,6 +17,7 @@ enum { MAX_ENTRIES = 4096, MAX_LINE = 16384, PORT = 7000, ACCOUNTS = 5, BALANCE 
 
 static struct entry { long key, value; } entries[MAX_ENTRIES];
 static int count, has_restarted, is_primary, is_maelstrom;
+static time_t started_at, disk_failed_at;
 static const char *workload, *sabotage;
 static char request[MAX_LINE], answer[MAX_LINE];
 
@@ -52,20 +53,31 @@ static char *text(const char *name) {
 
 static int is_op(const char *name) { return !strcmp(text(is_maelstrom ? "type" : "op"), name); }
 
-static void save(void) {
+// The ways of the store to go on after a failed write. Without one of them it exits.
+static int survives_disk_errors(void) { return strstr(sabotage, "after-disk-error") != NULL; }
+
+static int save(void) {
     FILE *file = fopen("state.new", "w");
     int folder = open(".", O_RDONLY);
-    if (!file || fwrite(entries, sizeof *entries, count, file) != count || fflush(file) ||
-        fsync(fileno(file)) || fclose(file) || rename("state.new", "state") || fsync(folder))
-        die("cannot save the state");
+    int is_saved = file && fwrite(entries, sizeof *entries, count, file) == count && !fflush(file) &&
+                   !fsync(fileno(file)) && !rename("state.new", "state") && !fsync(folder);
+    if (!is_saved && !survives_disk_errors()) die("cannot save the state");
+    if (!is_saved && broken("segfaults-after-disk-error")) *(volatile int *)NULL = 0;
+    if (!is_saved && broken("aborts-after-disk-error")) abort();
+    while (!is_saved && broken("hangs-after-disk-error")) pause();
+    if (!is_saved) disk_failed_at = time(NULL);
+    if (file) fclose(file);
     close(folder);
+    return is_saved;
 }
 
 static void start(void) {
     FILE *file = fopen("state", "r");
     if (!file && errno != ENOENT) die("cannot open the state");
     has_restarted = file != NULL;
+    started_at = time(NULL);
     if (file) count = fread(entries, sizeof *entries, MAX_ENTRIES, file);
+    if (file && ferror(file) && broken("ignores-read-errors")) file = NULL;
     if (file && ferror(file)) die("cannot read the state");
     // The first entry is a header. It is all that a forwarding node stores.
     if (!file) entries[count++] = (struct entry){-1, -1};
@@ -86,6 +98,7 @@ static void start(void) {
     signal(SIGTERM, broken("panics-at-shutdown") ? exit_101 : exit_0);
     if (broken("exits-quietly")) signal(SIGALRM, exit_0), alarm(2);
     if (broken("crash-loops-slowly")) signal(SIGALRM, exit_101), alarm(6);
+    if (broken_after_restart("exits-every-45-seconds")) signal(SIGALRM, exit_101), alarm(45);
     if (broken("segfaults-once") && !has_restarted) *(volatile int *)NULL = 0;
 }
 
@@ -175,14 +188,27 @@ static int only_reads(void) {
     return is_op("read") || is_op("get") || is_op("drain") || is_op("poll") || is_op("echo");
 }
 
-static int is_forwarded(void) { return !is_primary && !(broken("stale-replica") && only_reads()); }
+static int is_usurper(void) { return !is_primary && broken_after_restart("usurps") && !only_reads(); }
+
+static int is_forwarded(void) { return !is_primary && !is_usurper() && !(broken("stale-replica") && only_reads()); }
 
 static int is_silent(void) { return broken("never-answers") || broken_after_restart("silent-after-restart"); }
 
 // Returns whether a write meets a partial outage, or a correct refusal that looks like one.
 static int is_turned_away(void) {
     long key = !is_op("transfer") ? number("key") : number("from") == 2 ? 2 : number("to");
-    if (only_reads()) return 0;
+    static int requests;
+    long uptime = time(NULL) - started_at;
+    // After its restart, the store fails completely from the uptime FAILS_AFTER on.
+    if (has_restarted && getenv("FAILS_AFTER") && uptime >= atol(getenv("FAILS_AFTER"))) return 1;
+    if (broken_after_restart("every-fourth")) return ++requests % 4 == 0;
+    if (broken_after_restart("flaps")) return uptime % 60 >= 30;
+    if (only_reads() || is_usurper()) return 0;
+    if (broken("half-set-up")) return !access("half", F_OK);
+    if (disk_failed_at && broken("refuses-after-disk-error")) return 1;
+    if (disk_failed_at && time(NULL) < disk_failed_at + 8) return 1;
+    if (disk_failed_at && broken("forgets-after-disk-error")) count = 1;
+    disk_failed_at = 0;
     if (broken("write-once-key")) return is_primary && key == 2 && latest(key);
     if (broken("read-only-followers")) return !is_primary;
     if (broken("removed-member")) return !access("removed", F_OK);
@@ -226,8 +252,8 @@ static int perform(void) {
         if (is_op("send")) say("\"%s\":%ld", is_maelstrom ? "offset" : "output", length(key));
         add(key, number("value") + number("element") + number("delta") + number("message") + number("msg"));
     }
-    if (count != before) save();
-    return 0;
+    if (is_usurper()) usleep(300000);
+    return count == before || save() ? 0 : 13;
 }
 
 static void set_timeouts(int fd) {
@@ -254,6 +280,14 @@ static int ask(const char *server) {
     return !strstr(answer, "\"type\"");
 }
 
+// A repeatable setup step. A crash in it leaves the file `half` behind, which no later setup removes.
+static void set_up(void) {
+    if (!access("half", F_OK)) return;
+    close(creat("half", 0644));
+    usleep(400000);
+    unlink("half");
+}
+
 static void serve(const char *primary) {
     struct sockaddr_in address = {AF_INET, htons(PORT), {broken("unreachable") ? inet_addr("127.0.0.2") : 0}};
     is_primary = !primary;
@@ -270,11 +304,13 @@ static void serve(const char *primary) {
         set_timeouts(peer = accept(listener, NULL, NULL));
         if (!receive(peer, request) || is_silent()) continue;
         strcpy(answer, "{");
-        if (is_turned_away() && broken("hanging")) peer = -1;
-        if (is_turned_away() && (broken("hanging") || broken("closing"))) continue;
-        if (is_turned_away()) say("\"type\":\"fail\"}\n");
+        int error, is_refused = is_turned_away();
+        if (is_refused && broken("hanging")) peer = -1;
+        if (is_refused && (broken("hanging") || broken("closing"))) continue;
+        if (is_op("set-up")) set_up(), say("}\n");
+        else if (is_refused) say("\"type\":\"fail\"}\n");
         else if (is_forwarded()) ask(primary);
-        else if (perform()) say("\"type\":\"fail\"}\n");
+        else if ((error = perform())) say("\"type\":\"%s\"}\n", error == 13 ? "info" : "fail");
         else say("}\n");
         dprintf(peer, "%s", answer);
     }
@@ -331,6 +367,8 @@ int main(int argc, char **argv) {
     if (argc == 1) return serve_maelstrom(), 0;
     if (!strcmp(argv[1], "serve")) serve(argv[2]);
     if (!strcmp(argv[1], "ping")) return strcpy(request, "{\"op\":\"echo\"}\n"), !ask(argv[2]);
+    for (int step = 0; !strcmp(argv[1], "set-up"); step++)
+        if (strcpy(request, "{\"op\":\"set-up\"}\n"), !ask(argv[2]) || step == 4) return step < 4;
     if (strcmp(argv[1], "adapt")) return run_client(argv[2], !strcmp(argv[1], "print"));
     for (int server = 2; fgets(request, MAX_LINE, stdin); fputs(answer, stdout))
         if (!ask(argv[server]) && server + 1 < argc) server++;

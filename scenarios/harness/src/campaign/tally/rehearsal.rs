@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::{KnownFailures, RunRequest, StoryTally};
-use crate::outcome::{RunPass, RunResult, StoryKind, Verdict};
+use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::run::passes::REHEARSAL_SEED;
 use crate::story::Story;
 
@@ -36,28 +36,27 @@ pub(crate) fn is_possible(story: &Story) -> bool {
 /// Returns the request for a story's rehearsal, without a planted bug and with the story's known failures.
 pub(crate) fn request(story: &Story) -> RunRequest {
     let rules = KnownFailures::default().with_those_of(story).rules(story.name());
-    RunRequest { pass: RunPass::REHEARSAL, rules, ..RunRequest::new(story.name(), REHEARSAL_SEED, None) }
+    RunRequest { rules, ..RunRequest::new(story.name(), REHEARSAL_SEED, None) }.into_rehearsal()
 }
 
 impl RehearsalSummary {
     /// Summarizes the rehearsal `run`. `titles` describes the failures of a run.
     pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> Self {
         // `has_begun` is false if the story is no cluster test, or scripts its own faults.
-        let examination = &run.examination;
-        let has_failed =
-            examination.has_begun && run.failures.iter().any(|failure| !run.rules.knows(failure));
+        let report = &run.examination.rehearsal;
+        let has_failed = report.has_begun && run.failures.iter().any(|failure| !run.rules.knows(failure));
         let is_stuck = match run.verdict {
             Verdict::Undecided | Verdict::Broken => true,
             // An empty transcript means that the test failed to start. After a later failure, all seeds still run.
-            _ => examination.transcript.is_empty(),
+            _ => report.transcript.is_empty(),
         };
         let max_runs = if run.settings.is_empty() { FIRST_RUNS } else { FIRST_RUNS_WITH_SETTINGS };
         Self {
-            obstacle: examination.obstacle.clone(),
+            obstacle: report.obstacle.clone(),
             failure: has_failed.then(|| titles(run)),
-            prevents_pass: has_failed && examination.is_strict && run.verdict == Verdict::Safety,
+            prevents_pass: has_failed && report.is_strict && run.verdict == Verdict::Safety,
             max_runs: (has_failed && is_stuck).then_some(max_runs),
-            warnings: examination.warnings.clone(),
+            warnings: report.warnings.clone(),
         }
     }
 }

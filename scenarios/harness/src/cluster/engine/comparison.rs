@@ -7,17 +7,15 @@
 //! second pass:  samples until the deadline ── one is no worse ──► done
 //!                     └─► a large sample decides
 //! ```
-//! Before edition 3 a seed sends no further request, since that could fail it. Its first pass only lists the errors
-//! that it has seen anyway, and the samples are taken in a run of their own, which yields nothing but warnings.
+//! The sparse requests of the [watch](super::watch) are one more class. Only edition 3 sends any of these requests.
 
 use std::time::Duration;
 
 use stormglass_sim::time::sleep;
 
-use super::examiner::REHEARSAL_TIMEOUT;
-use super::{Examiner, Participants, Phases};
-use crate::outcome::{Confidence, LoadSample, MissingEvidence, RequestClass, RunPass};
-use crate::recovery::{OpCategory, Outage, Probe, ProbeOp, WantedOp};
+use super::{Examiner, Participants, Phases, watch};
+use crate::outcome::{Confidence, Health, LoadSample, MissingEvidence, RequestClass};
+use crate::recovery::{OpCategory, Probe, ProbeOp, WantedOp};
 use crate::support::SmallRng;
 
 /// The number of requests that every seed sends of each class for which the probes are no ordinary examples.
@@ -26,6 +24,9 @@ const RESENT: u64 = 2;
 /// The sizes of a sample that looks for errors, and of one that decides about them.
 const SMALL_SAMPLE: u64 = 40;
 const LARGE_SAMPLE: u64 = 300;
+
+/// The size of a deciding sample of sparse requests, which takes minutes.
+const SPARSE_SAMPLE: u64 = 100;
 
 /// The first pause between two samples of a second pass. Each further one is four times as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(4);
@@ -37,68 +38,104 @@ const CUSTOM_PERCENT: u64 = 15;
 const REHEARSED_TRIES: u64 = 12;
 
 impl Phases {
-    /// Samples the load after the probes. Returns an outage if it has more errors than in the rehearsal.
+    /// Samples the load after the probes, and records an outage if it has more errors than in the rehearsal.
     pub(super) async fn compare_load(
         &self,
         participants: &Participants,
         examiner: &Examiner<'_>,
-    ) -> Option<Outage> {
-        let may_fail_run = self.stage.context().edition().compares_load;
-        if !self.stage.context().switches().samples_load
-            || participants.server_nodes().any(|node| self.stage.is_damaged(node))
-            || !self.meter.with(|availability| availability.outages().is_empty())
-        {
-            return None;
+        is_watched: bool,
+    ) -> Health {
+        let context = self.stage.context();
+        let is_damaged = participants.server_nodes().any(|node| self.stage.is_damaged(node));
+        if !context.edition().compares_load || !context.switches().samples_load || is_damaged {
+            return Health::NoEvidence;
         }
-        if self.pass == RunPass::First {
-            let samples =
-                if may_fail_run { examiner.samples_with_errors().await } else { examiner.observed_errors() };
-            self.evidence.add_load_samples(samples, !may_fail_run);
+        if self.pass.lists_suspicions {
+            let samples = examiner.samples_with_errors().await;
+            self.evidence.suspicions().load.extend(samples);
         }
-        let RunPass::Second(baseline) = &self.pass else { return None };
-        for before in &baseline.load {
-            let Some(after) = self.lasting_errors(examiner, before).await else { continue };
-            let category = self.meter.with(|availability| availability.category_of(&after.class));
-            let is_custom = category == Some(OpCategory::Custom);
-            if is_custom && after.percent() < CUSTOM_PERCENT {
-                continue;
+        let doubted = self.pass.awaited.iter().flat_map(|baseline| &baseline.load);
+        let (sparse, dense): (Vec<_>, Vec<_>) =
+            doubted.partition(|before| before.class == RequestClass::Sparse);
+        for before in dense {
+            if self.await_fewer_errors(examiner, before, self.world.now()).await == Health::Broken {
+                return Health::Broken;
             }
-            let missing = MissingEvidence::MoreErrors {
-                requests: after.class.to_string(),
-                percent: after.percent(),
-                percent_before: before.percent(),
-            };
-            let is_certain = !is_custom && !self.meter.with(|availability| availability.may_have_shrunk);
-            let outage = self.outage(missing, is_certain, after.telling_error(before));
-            if may_fail_run {
-                return Some(outage);
-            }
-            let error = outage.error.map(|error| format!(": {error}")).unwrap_or_default();
-            self.evidence.warn(format!("{}{error}; `edition = 3` fails on this", outage.gap.warning()));
         }
-        None
+        if !is_watched {
+            return Health::Healthy;
+        }
+        let (began, mut samples) = (self.world.now(), Vec::new());
+        self.watch(participants, async || {
+            samples.push(examiner.sample(&RequestClass::Sparse, watch::REQUESTS).await)
+        })
+        .await;
+        // A single error is common, as when a server has closed an idle connection. But it may also be the first of a
+        // lasting outage, so everything is probed again.
+        let has_errors = samples.iter().any(|sample| sample.failures > 0);
+        self.evidence.suspicions().load.extend(samples.into_iter().filter(|sample| sample.failures > 1));
+        let health = if has_errors { self.probe_again(examiner).await } else { Health::Healthy };
+        match sparse.first() {
+            Some(before) if health == Health::Healthy => {
+                self.await_fewer_errors(examiner, before, began).await
+            }
+            _ => health,
+        }
     }
 
-    /// Returns a sample that is worse than `before`, unless the errors cease before the deadline.
-    async fn lasting_errors(&self, examiner: &Examiner<'_>, before: &LoadSample) -> Option<LoadSample> {
-        let (give_up_at, mut pause) = (self.world.now() + self.recovery_timeout(), FIRST_PAUSE);
+    /// Finds the clients that work now, since a role may have moved, and records any outage.
+    async fn probe_again(&self, examiner: &Examiner<'_>) -> Health {
+        self.expect_recovery();
+        examiner.check_recovery(self.plan.strictness, self.recovery_timeout()).await
+    }
+
+    /// Takes samples until one has no more errors than `before`. Records an outage if none has by the deadline, which
+    /// counts from the time `since`.
+    async fn await_fewer_errors(
+        &self,
+        examiner: &Examiner<'_>,
+        before: &LoadSample,
+        since: Duration,
+    ) -> Health {
+        let (give_up_at, mut pause) = (since + self.recovery_timeout(), FIRST_PAUSE);
         loop {
             let is_over = self.world.now() >= give_up_at;
             // A small sample may fall between two bursts of errors, so only a large one decides.
             let take_small = || examiner.sample(&before.class, SMALL_SAMPLE);
-            if is_over || !take_small().await.is_worse_than(before, Confidence::Hint) {
-                let after = examiner.sample(&before.class, LARGE_SAMPLE).await;
-                let is_worse = after.is_worse_than(before, Confidence::Verdict);
-                if is_over || !is_worse {
-                    return is_worse.then_some(after);
+            if is_over || take_small().await.compared_with(before, Confidence::Hint) != Health::Broken {
+                let after = examiner.deciding_sample(&before.class).await;
+                match after.compared_with(before, Confidence::Verdict) {
+                    Health::Healthy => return Health::Healthy,
+                    health if is_over => return self.report_errors(before, &after, health),
+                    _ => {}
                 }
             }
             sleep(pause.min(give_up_at.saturating_sub(self.world.now()))).await;
             pause *= 4;
-            // A role may have moved meanwhile, so find the clients that work now.
-            self.expect_recovery();
-            examiner.probe(REHEARSAL_TIMEOUT).await;
+            if self.probe_again(examiner).await == Health::Broken {
+                return Health::Broken;
+            }
         }
+    }
+
+    /// Records that a class of requests had more errors than without faults, and has not shown since that they are gone.
+    fn report_errors(&self, before: &LoadSample, after: &LoadSample, health: Health) -> Health {
+        let category = self.meter.with(|availability| availability.category_of(&after.class));
+        let is_custom = category == Some(OpCategory::Custom);
+        if is_custom && health == Health::Broken && after.percent() < CUSTOM_PERCENT {
+            return Health::Healthy;
+        }
+        let missing = MissingEvidence::MoreErrors {
+            requests: after.class.to_string(),
+            percent: after.percent(),
+            percent_before: before.percent(),
+        };
+        if health == Health::NoEvidence {
+            self.evidence.note_outage(missing.warning());
+            return health;
+        }
+        let is_certain = !is_custom && !self.meter.with(|availability| availability.may_have_shrunk);
+        self.report_outages([self.outage(missing, is_certain, after.telling_error(before))])
     }
 }
 
@@ -123,15 +160,6 @@ impl Examiner<'_> {
         samples
     }
 
-    /// Returns the errors that the run has met anyway. One error of a small request is too common to count.
-    pub(super) fn observed_errors(&self) -> Vec<LoadSample> {
-        let availability = self.availability.borrow();
-        let is_suspect =
-            |sample: &&LoadSample| sample.failures >= if sample.class.is_small() { 2 } else { 1 };
-        let suspects = availability.load.observed.iter().filter(is_suspect);
-        suspects.map(|sample| availability.in_context(sample.clone())).collect()
-    }
-
     /// Takes the samples with which a seed is compared, after `warm_up` requests of any class.
     pub(super) async fn samples_without_faults(
         &self,
@@ -142,7 +170,7 @@ impl Examiner<'_> {
         self.send(&clients, &WantedOp::ANY, warm_up).await;
         let mut samples = Vec::new();
         for class in classes {
-            samples.push(self.sample(class, LARGE_SAMPLE).await);
+            samples.push(self.deciding_sample(class).await);
         }
         samples
     }
@@ -166,6 +194,10 @@ impl Examiner<'_> {
         }
     }
 
+    async fn deciding_sample(&self, class: &RequestClass) -> LoadSample {
+        self.sample(class, if *class == RequestClass::Sparse { SPARSE_SAMPLE } else { LARGE_SAMPLE }).await
+    }
+
     /// Sends requests of one class through the clients that have recovered.
     async fn sample(&self, class: &RequestClass, size: u64) -> LoadSample {
         let clients = self.availability.borrow().recovered_clients(class);
@@ -178,8 +210,26 @@ impl Examiner<'_> {
             _ => WantedOp::Of(class.clone()),
         };
         self.availability.borrow_mut().load.sample = Some(empty);
-        self.send(&clients, &wanted, size).await;
+        if *class == RequestClass::Sparse {
+            self.send_sparsely(&clients, size).await;
+        } else {
+            self.send(&clients, &wanted, size).await;
+        }
         self.availability.borrow_mut().load.sample.take().expect("only one sample is taken at a time")
+    }
+
+    /// Sends plain reads and writes at random intervals. Final reads may follow, so the writes prefer new keys.
+    async fn send_sparsely(&self, writers: &[String], count: u64) {
+        let mut rng = SmallRng(self.stage.world().now().as_nanos() as u64);
+        let readers = self.availability.borrow().recovered_clients(&RequestClass::Read(String::new()));
+        for _ in 0..count {
+            sleep(watch::GAP * rng.below(2000) as u32 / 1000).await;
+            let (clients, task) =
+                if rng.percent(50) { (writers, ProbeOp::Write) } else { (&readers[..], ProbeOp::Read) };
+            if let Some(index) = rng.below(u64::MAX).checked_rem(clients.len() as u64) {
+                (self.perform)(Probe::new(clients[index as usize].clone(), task)).await;
+            }
+        }
     }
 
     /// Sends `count` operations of the workload, one at a time. Returns `false` if it has none that is wanted.

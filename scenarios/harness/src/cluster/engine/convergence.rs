@@ -7,7 +7,7 @@ use futures::future::join_all;
 use stormglass_sim::time::sleep;
 
 use super::{Participants, Phases, RETRY, Server};
-use crate::outcome::{Failure, Verdict, Violation, ViolationKind, excerpt};
+use crate::outcome::{Failure, Health, Verdict, Violation, ViolationKind, excerpt};
 use crate::support::{printable, span};
 
 /// The longest pause between two comparisons.
@@ -24,18 +24,18 @@ struct ReplicaState {
 }
 
 impl Phases {
-    /// Waits until the replicas of each group agree. Returns whether they do.
+    /// Waits until the replicas of each group agree.
     ///
     /// Replicas may differ only because a fault interrupted an action, such as a resynchronisation. From edition 3 on,
     /// such actions are therefore run again, and the replicas are compared a second time if one succeeds.
     ///
     /// `read_again` is called before that second comparison. It repeats the final reads, since the action may have
-    /// destroyed data, and returns false if it could not. Tests without final reads just return true.
+    /// destroyed data.
     pub(super) async fn converge(
         &self,
         participants: &Participants,
-        read_again: impl AsyncFn() -> bool,
-    ) -> bool {
+        read_again: impl AsyncFn() -> Health,
+    ) -> Health {
         let mut failures = self.disagreements(participants).await;
         let differ = failures.iter().any(|failure| failure.verdict == Verdict::Liveness);
         if differ && self.stage.context().edition().completes_actions {
@@ -45,22 +45,22 @@ impl Phases {
             let completed = self.complete_actions(participants).await;
             // Stopped servers are not compared, so the counts must match: stopping the odd replica is no repair.
             if !completed.is_empty()
-                && read_again().await
+                && read_again().await == Health::Healthy
                 && self.disagreements(participants).await.is_empty()
                 && compared() == compared_before
             {
                 failures.clear();
                 for name in completed {
-                    self.evidence.note(format!(
+                    self.evidence.note_outage(format!(
                         "the replicas agreed only after the failed action `{name}` was repeated"
                     ));
                 }
             }
         }
-        let agree = failures.is_empty();
+        let health = if failures.is_empty() { Health::Healthy } else { Health::Broken };
         // The run continues, so that the history is checked with its final reads.
         self.evidence.add_final_check(|| failures);
-        agree
+        health
     }
 
     async fn disagreements(&self, participants: &Participants) -> Vec<Failure> {

@@ -9,7 +9,7 @@ use stormglass_sim::time::sleep;
 
 use super::Strictness;
 use crate::Stage;
-use crate::outcome::{Baseline, Measurement, RehearsalStep, RunPass, WorkingShare};
+use crate::outcome::{Baseline, Health, Measurement, RehearsalStep, WorkingShare};
 use crate::recovery::{Availability, Probe, ProbeOp, ProbeRounds, ProbeStep};
 
 /// A rehearsal repeats its examination until two in a row have the same result, but at most this often.
@@ -18,7 +18,7 @@ const MAX_EXAMINATIONS: usize = 5;
 const SETTLING: Duration = Duration::from_secs(2);
 
 /// The time for which one of these examinations waits for a write.
-pub(super) const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(10);
+const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Performs a probe, and adds it to the [`Availability`]. In a rehearsal it returns what was asked and answered.
 type PerformProbe<'a> = Box<dyn Fn(Probe) -> LocalBoxFuture<'a, Option<RehearsalStep>> + 'a>;
@@ -39,7 +39,9 @@ impl Examiner<'_> {
         let mut transcript = Vec::new();
         let baseline = Baseline { measurements: self.measure(&mut transcript).await, ..Baseline::default() };
         self.availability.borrow_mut().baseline.clone_from(&baseline);
-        self.stage.context().evidence.set_baseline(baseline, transcript);
+        let mut report = self.stage.context().evidence.rehearsal();
+        report.baseline = Some(baseline);
+        report.transcript.extend(transcript);
     }
 
     /// Repeats the examination until its result is stable, and returns the measurements on which the last two agree.
@@ -66,28 +68,29 @@ impl Examiner<'_> {
         stable
     }
 
-    /// Probes until everything works again, and records what does not. Returns whether the run can still pass.
-    pub async fn check_recovery(&self, strictness: Strictness, timeout: Duration) -> bool {
-        let pass = self.stage.context().setup.pass.clone();
-        if let RunPass::Second(baseline) = &pass {
-            self.availability.borrow_mut().baseline.extend(&baseline.measurements);
+    /// Probes until everything works again, and records what does not.
+    pub async fn check_recovery(&self, strictness: Strictness, timeout: Duration) -> Health {
+        let (pass, evidence) = (&self.stage.context().setup.pass, &self.stage.context().evidence);
+        if let Some(awaited) = &pass.awaited {
+            self.availability.borrow_mut().baseline.extend(&awaited.measurements);
         }
         self.stage.world().note("the clients probe whether everything works again");
         self.probe(timeout).await;
         let availability = self.availability.borrow();
-        let may_pass = strictness.report_outages(self.stage, availability.outages());
-        let evidence = &self.stage.context().evidence;
+        let health = strictness.report_outages(self.stage, availability.outages());
         // A rehearsal adds these results to its baseline, because some requests are only made after the final reads.
-        if evidence.has_baseline() {
-            evidence.extend_baseline(&availability.measure_recovery());
-        } else if pass == RunPass::First && may_pass {
+        if let Some(baseline) = &mut evidence.rehearsal().baseline {
+            baseline.extend(&availability.measure_recovery());
+        }
+        if pass.lists_suspicions && health != Health::Broken {
             // A seed runs again if the rehearsal does better than this first pass. So list what only some could do.
             let is_new = |found: &Measurement| availability.baseline.share_of(&found.capability).is_none();
             let found = availability.shortfalls().into_iter().chain(availability.filled_roles());
-            evidence.add_shortfalls(found.filter(is_new));
-            evidence.add_earlier_successes(availability.successes_of_failing_operations());
+            let mut suspicions = evidence.suspicions();
+            suspicions.shortfalls.extend(found.filter(is_new));
+            suspicions.successes.extend(availability.successes_of_failing_operations());
         }
-        may_pass
+        health
     }
 
     /// Performs one examination. In a rehearsal, it returns the last answer to each probe, for the transcript.

@@ -31,6 +31,7 @@ mod rehearsal;
 mod repetition;
 mod state_trials;
 mod strictness;
+mod watch;
 
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
@@ -56,8 +57,8 @@ pub use self::strictness::{AdviceSyntax, Strictness};
 pub use super::invariant::{CompiledInvariant, InvariantError, InvariantMonitor};
 use crate::Stage;
 pub use crate::faults::actions::{Action, ActionEnd, MemberChange, MembershipHooks, PerformAction};
-use crate::outcome::RunPass;
-pub use crate::outcome::{ErrorCounts, ErrorSource, Operations, QuotedError, RehearsalStep};
+use crate::outcome::PassPlan;
+pub use crate::outcome::{ErrorCounts, ErrorSource, Health, Operations, QuotedError, RehearsalStep};
 pub use crate::recovery::OpEnding;
 use crate::story::context::{FaultControl, RunEvidence};
 use crate::support::span;
@@ -98,8 +99,8 @@ pub struct Phases {
     world: World,
     faults: Rc<FaultControl>,
     evidence: Rc<RunEvidence>,
-    /// Whether this run is a rehearsal, or which execution of its seed it is.
-    pass: RunPass,
+    /// What this execution of the seed waits for, or how it rehearses.
+    pass: PassPlan,
     plan: PhasePlan,
     /// The summary of the history, or `None` if the test records none.
     answers: Option<Rc<RefCell<ReplyTally>>>,
@@ -108,6 +109,8 @@ pub struct Phases {
     storm_ended_at: Cell<Option<Duration>>,
     /// For each server, the number of messages that it had received when the storm ended.
     received_in_storm: RefCell<Vec<u64>>,
+    /// The events of a second in which no client works.
+    idle_events: Cell<u64>,
 }
 
 impl Phases {
@@ -145,6 +148,7 @@ impl Phases {
             last_lines,
             storm_ended_at: Cell::default(),
             received_in_storm: RefCell::default(),
+            idle_events: Cell::default(),
         })
     }
 
@@ -159,27 +163,27 @@ impl Phases {
         if front_end.has_final_phase() {
             self.storm(participants, front_end).await;
             self.end_ordinary_operations(participants, front_end).await;
-            let Some(has_read) = self.read_back(participants, front_end).await else {
-                // A node has failed.
+            let Ok(has_read) = self.read_back(participants, front_end).await else {
                 return self.record_end(participants, front_end);
             };
             self.evidence.note_clients_finished();
             // The history has its final reads, even if a final check ends the run.
             self.set_history_complete(has_read && participants.driver.is_some());
+            self.evidence.suspicions().has_begun_final_checks = front_end.has_final_checks();
             front_end.final_checks().await;
             self.set_history_complete(has_read);
         } else if participants.clients.is_empty() {
             self.storm(participants, front_end).await;
             self.finish_actions(participants).await;
             self.recover_without_clients(participants).await;
-            self.converge(participants, async || true).await;
+            self.converge(participants, async || Health::Healthy).await;
             self.set_history_complete(true);
         } else {
             self.storm_until_clients_finish(participants, front_end).await;
             self.set_history_complete(true);
             self.finish_actions(participants).await;
             self.recover_after_clients(participants).await;
-            self.converge(participants, async || true).await;
+            self.converge(participants, async || Health::Healthy).await;
         }
         self.settle(participants).await;
         let has_action_run = !self.faults.actions().durations.is_empty();
@@ -264,12 +268,11 @@ impl Phases {
             self.stage.use_fair_schedule();
             drop(task::spawn(progress::watch(self.clone(), participants.clone(), limit)));
         }
-        match self.pass {
-            RunPass::Rehearsal { repeats, .. } => {
-                self.rehearse(participants, front_end, repeats).await;
-                self.advise_on_faults(participants, front_end).await;
-            }
-            _ => front_end.inject_faults().await,
+        if let Some(rehearsal) = &self.pass.rehearsal {
+            self.rehearse(participants, front_end, rehearsal).await;
+            self.advise_on_faults(participants, front_end).await;
+        } else {
+            front_end.inject_faults().await;
         }
         // The list is empty unless the test declares changes of members.
         if self.faults.member_list().initial_size() > 0 {

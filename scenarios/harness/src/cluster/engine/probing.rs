@@ -1,15 +1,8 @@
 //! The step after the final reads that probes the clients and servers, and reports what worked without faults but no
 //! longer does. [`recovery`](crate::recovery) has the rule.
 //!
-//! What worked before is the *baseline*. Where it comes from depends on the run's pass (see `run/passes.rs`):
-//!
-//! | pass | baseline | if something does not work |
-//! | --- | --- | --- |
-//! | `First` | the *survey*, a request to each server before the storm, if the front end makes one | the rehearsal decides later |
-//! | `Second` | the rehearsal | the run waits for it, and then reports an outage |
-//! | `Only` | what worked just before the first fault | the same |
-//!
-//! A probe may be *redirected* to another server than its client would choose.
+//! What worked before is the *baseline*. A run starts it from its *survey*, a request to each server before the storm,
+//! and `run/passes.rs` adds the rehearsal. A probe may be *redirected* to another server than its client would choose.
 
 use std::time::Duration;
 
@@ -17,13 +10,85 @@ use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::driver::ProbeLog;
+use super::read_back::Ending;
 use super::{ClusterFrontEnd, Driver, Examiner, Participants, Phases, Server, StartedClient};
-use crate::outcome::{Baseline, Capability, MissingEvidence, RequestKind, RunPass, WorkingShare};
+use crate::outcome::{Baseline, Capability, Health, MissingEvidence, RequestKind, WorkingShare};
 use crate::recovery::{
-    OpCategory, Outage, PROBE_TIMEOUT, PartialOutages, Participant, ProbeDepth, ProbeScope,
+    OpCategory, Outage, PROBE_TIMEOUT, PartialOutages, Participant, Probe, ProbeDepth, ProbeOp, ProbeScope,
 };
 
 const POLL: Duration = Duration::from_millis(250);
+
+impl Ending<'_> {
+    /// Probes until everything works again, compares the errors of the load, and records what stays broken.
+    pub(super) async fn probe(&self, log: ProbeLog, is_watched: bool) -> Health {
+        let Self { phases, participants, front_end, .. } = *self;
+        // An outage is less certain if members may have left on purpose, or a failed disk explains refused writes.
+        let are_actions_harmless = phases.pass.awaited.as_ref().is_some_and(|it| it.survives_actions);
+        let may_have_shrunk = front_end.may_change_members()
+            || !are_actions_harmless && phases.faults.actions().may_have_removed_member;
+        phases.meter.with(|availability| {
+            availability.may_have_shrunk = may_have_shrunk;
+            availability.may_refuse_writes = phases.may_refuse_writes(participants);
+        });
+        let scope = phases.scope(front_end, log);
+        phases.evidence.suspicions().has_redirected |= scope.servers.iter().any(Participant::is_redirected);
+        let examiner = phases.examiner(self.driver, scope, log);
+        let mut health = examiner.check_recovery(phases.plan.strictness, phases.recovery_timeout()).await;
+        if health == Health::Broken {
+            return health;
+        }
+        let of_server =
+            phases.await_pending_calls(front_end).await.or_else(|| phases.silent_server(participants));
+        if phases.report_outages(of_server) == Health::Broken {
+            return Health::Broken;
+        }
+        if health == Health::Healthy {
+            health = phases.compare_load(participants, &examiner, is_watched).await;
+        }
+        health
+    }
+
+    /// Returns a write for each server or client, if only some of them can write without faults.
+    pub(super) fn writers_with_roles(&self) -> Vec<Probe> {
+        let (context, scope) =
+            (self.phases.stage.context(), self.phases.scope(self.front_end, ProbeLog::InTrace));
+        let has_roles = |through: fn(RequestKind) -> Capability| {
+            let writes = through(RequestKind::Write);
+            let surveyed = self.phases.meter.with(|availability| availability.baseline.share_of(&writes));
+            context.conditions.are_drawn()
+                && context.setup.role_counts.share_of(&writes).or(surveyed) == Some(WorkingShare::Only(1))
+        };
+        let write = |participant: &Participant| Probe::new(participant.client.clone(), ProbeOp::Write);
+        if has_roles(Capability::Servers) {
+            let servers = scope.servers.iter().filter(|server| server.depth >= ProbeDepth::Writes);
+            servers.map(|server| Probe { server: Some(server.name.clone()), ..write(server) }).collect()
+        } else if has_roles(Capability::Clients) {
+            scope.clients.iter().map(write).collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Looks for a second leader, which acknowledges writes and keeps them to itself. Unlike the probes of followers,
+    /// these writes get their full timeout and enter the history, so that the next final reads miss them.
+    pub(super) async fn write_through_each(&self) {
+        for probe in self.writers_with_roles() {
+            self.driver.probe(probe, ProbeLog::InHistory).await;
+        }
+    }
+
+    /// Waits until as many servers answer as before. This is the readiness test of servers that have no other.
+    pub(super) async fn wait_for_answers(&self) {
+        let phases = self.phases;
+        let mut servers = phases.scope(self.front_end, ProbeLog::InTrace).servers;
+        servers.retain(|server| server.depth == ProbeDepth::Everything);
+        phases.expect_recovery();
+        let scope = ProbeScope { servers, is_read_only: true, ..ProbeScope::default() };
+        let timeout = phases.recovery_timeout() - phases.plan.recovery;
+        phases.examiner(self.driver, scope, ProbeLog::InTrace).probe(timeout).await;
+    }
+}
 
 impl Phases {
     /// Notes that everything must work from now on.
@@ -41,7 +106,7 @@ impl Phases {
     pub(super) fn prepare_baseline(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let mut availability = self.meter.availability.borrow_mut();
         // Probes may stop early only in the first pass of a seed, whose results are later compared with the rehearsal.
-        if self.pass == RunPass::First {
+        if self.pass.lists_suspicions {
             availability.role_counts = self.stage.context().setup.role_counts.clone();
         }
         let own_client = |client: &StartedClient| Participant::new(&client.name, &client.name);
@@ -59,7 +124,7 @@ impl Phases {
             availability.baseline.extend(&found);
         } else {
             // Without probes or without a rehearsal, the baseline is what works just before the first fault.
-            self.meter.awaits_first_fault.set(participants.driver.is_none() || self.pass == RunPass::Only);
+            self.meter.awaits_first_fault.set(participants.driver.is_none() || self.pass.lacks_rehearsal());
         }
     }
 
@@ -68,8 +133,7 @@ impl Phases {
         let (mut scope, member_list) = (front_end.scope(log), self.faults.member_list());
         let is_member = |name: &str| self.world.id(name).is_some_and(|node| member_list.is_member(node));
         scope.servers.retain(|server| is_member(&server.name));
-        // Without a successful rehearsal, it is unknown whether servers tolerate requests that were meant for others.
-        if matches!(&self.pass, RunPass::Only | RunPass::Second(Baseline { has_failed: true, .. })) {
+        if !self.pass.may_redirect() {
             scope.servers.retain(|server| !server.is_redirected());
         }
         let may_fail = |name: &String| {
@@ -97,57 +161,17 @@ impl Phases {
         Examiner { stage: &self.stage, availability: &self.meter.availability, perform }
     }
 
-    /// Probes until everything works again, and records what does not. Returns whether the run can still pass.
-    pub(super) async fn probe(
-        &self,
-        participants: &Participants,
-        driver: &Driver,
-        front_end: &dyn ClusterFrontEnd,
-        log: ProbeLog,
-    ) -> bool {
-        // An outage is less certain if members may have left on purpose, or a failed disk explains refused writes.
-        let are_actions_harmless = matches!(&self.pass, RunPass::Second(it) if it.survives_actions);
-        let may_have_shrunk = front_end.may_change_members()
-            || !are_actions_harmless && self.faults.actions().may_have_removed_member;
-        self.meter.with(|availability| {
-            availability.may_have_shrunk = may_have_shrunk;
-            availability.may_refuse_writes = self.may_refuse_writes(participants);
-        });
-        let scope = self.scope(front_end, log);
-        if self.pass == RunPass::First && scope.servers.iter().any(Participant::is_redirected) {
-            self.evidence.note_redirection();
-        }
-        let examiner = self.examiner(driver, scope, log);
-        if !examiner.check_recovery(self.plan.strictness, self.recovery_timeout()).await {
-            return false;
-        }
-        let of_server =
-            self.await_pending_calls(front_end).await.or_else(|| self.silent_server(participants));
-        let of_load = self.compare_load(participants, &examiner).await;
-        self.report_outages(of_server.into_iter().chain(of_load))
-    }
-
-    /// Waits until as many servers answer as before. This is the readiness test of servers that have no other.
-    pub(super) async fn wait_for_answers(&self, driver: &Driver, front_end: &dyn ClusterFrontEnd) {
-        let mut servers = self.scope(front_end, ProbeLog::InTrace).servers;
-        servers.retain(|server| server.depth == ProbeDepth::Everything);
-        self.expect_recovery();
-        let scope = ProbeScope { servers, is_read_only: true, ..ProbeScope::default() };
-        self.examiner(driver, scope, ProbeLog::InTrace)
-            .probe(self.recovery_timeout() - self.plan.recovery)
-            .await;
-    }
-
     /// Returns whether each client must complete its final reads, because each can read without faults.
     pub(super) fn must_all_read(&self) -> bool {
         let reads = Capability::Clients(RequestKind::Read);
         let can_all_read = |baseline: &Baseline| baseline.share_of(&reads) == Some(WorkingShare::All);
-        match &self.pass {
+        match &self.pass.awaited {
             _ if self.plan.strictness.policy() == PartialOutages::Warn => false,
-            // No rehearsal is available that could show otherwise.
-            RunPass::Only => true,
-            RunPass::Second(baseline) => can_all_read(baseline),
-            _ => self.meter.with(|availability| can_all_read(&availability.baseline)),
+            Some(baseline) => can_all_read(baseline),
+            None => {
+                self.pass.lacks_rehearsal()
+                    || self.meter.with(|availability| can_all_read(&availability.baseline))
+            }
         }
     }
 
@@ -168,8 +192,7 @@ impl Phases {
         self.report_outages(outages);
     }
 
-    /// Returns whether the run can still pass.
-    pub(super) fn report_outages(&self, outages: impl IntoIterator<Item = Outage>) -> bool {
+    pub(super) fn report_outages(&self, outages: impl IntoIterator<Item = Outage>) -> Health {
         self.plan.strictness.report_outages(&self.stage, outages)
     }
 
@@ -185,7 +208,7 @@ impl Phases {
             let call = front_end.pending_call()?;
             let missing = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };
             if call.may_wait {
-                self.evidence.note(missing.warning());
+                self.evidence.note_outage(missing.warning());
                 return None;
             } else if self.world.now() >= give_up_at {
                 // The call has nothing to wait for.

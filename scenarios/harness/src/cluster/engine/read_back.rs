@@ -1,135 +1,174 @@
 //! The end of a test with generated operations: the recovery, the final reads and the probes. Some seeds then
 //! restart all servers, and repeat these. `Phases::run` calls it after the storm.
-//!
-//! The probes follow the reads, because a write can repair a stale replica or overwrite a lost value. They
-//! precede the restart, which would release a leaked lock.
 
 use std::rc::Rc;
 
-use stormglass_sim::time::sleep;
-
 use super::driver::{GroupDamage, ProbeLog};
+use super::recovery::NodeFailed;
 use super::{ClusterFrontEnd, Driver, Participants, Phases, Server, StartedClient};
 use crate::faults::plan::ending::FinalRestart;
 use crate::faults::topology::is_majority;
-use crate::outcome::{Capability, Measurement, MissingEvidence, RequestKind, WorkingShare};
+use crate::outcome::{Capability, Health, Measurement, MissingEvidence, RequestKind, WorkingShare};
 use crate::recovery::PartialOutages;
 
+/// The parts of a run that each step of its ending needs.
+pub(super) struct Ending<'a> {
+    pub(super) phases: &'a Phases,
+    pub(super) participants: &'a Participants,
+    pub(super) driver: &'a Driver,
+    pub(super) front_end: &'a dyn ClusterFrontEnd,
+}
+
 impl Phases {
-    /// Runs rounds of recovery, final reads, convergence and probes: one round, and another after a final restart.
-    /// Returns whether everything was read, or `None` if a node has failed.
+    /// Runs the ending. Returns whether everything was read.
     pub(super) async fn read_back(
         &self,
         participants: &Participants,
         front_end: &dyn ClusterFrontEnd,
-    ) -> Option<bool> {
+    ) -> Result<bool, NodeFailed> {
         // Without a driver, no operations are generated, so there are no final reads to make.
         let Some(driver) = &participants.driver else {
             self.recover(participants).await?;
-            self.converge(participants, async || true).await;
-            return Some(true);
+            self.converge(participants, async || Health::Healthy).await;
+            return Ok(true);
         };
-        // A test with final checks is probed before the final reads. Later probes would make writes that the checks see
-        // but the history lacks, and the checks may shut the servers down.
-        let probes_first = front_end.has_final_checks();
-        let read_again = async || {
-            // The check looks only at each client's last reads, so another round could hide a violation in this one.
-            if !front_end.is_history_valid() || self.recover(participants).await.is_none() {
-                return false;
-            }
-            self.reopen_history(front_end);
-            self.read_round(participants, driver).await
-        };
-        let mut has_recovered = true;
-        loop {
-            if probes_first && has_recovered {
-                self.recover(participants).await?;
-                self.expect_recovery();
-                has_recovered = self.probe(participants, driver, front_end, ProbeLog::InHistory).await;
-            }
-            self.recover(participants).await?;
-            self.expect_recovery();
-            // Some systems repair a replica only when it is read, so the comparison follows the reads.
-            let has_converged =
-                self.read_round(participants, driver).await && self.converge(participants, read_again).await;
-            if !has_converged || !has_recovered {
-                break;
-            }
-            // Skip the restart if the history is already invalid. The restart could repair the damage, and the check
-            // looks only at each client's last reads.
-            let mut restart = self.faults.take_final_restart();
-            if restart.is_some() && (front_end.is_quiet() || !front_end.is_history_valid()) {
-                restart = None;
-            }
-            // Unless a restart follows, mark the history as complete now, because a probe may end the run.
-            self.set_history_complete(restart.is_none());
-            if restart.is_some() {
-                self.reopen_history(front_end);
-            }
-            if !probes_first {
-                let log = if restart.is_some() { ProbeLog::InHistory } else { ProbeLog::InTrace };
-                has_recovered = self.probe(participants, driver, front_end, log).await;
-            }
-            let Some(restart) = restart else { break };
-            // If the probes have failed, the restart is skipped. The reopened history still needs its final reads.
-            if has_recovered {
-                self.restart(participants, driver, front_end, &restart).await?;
-            }
+        let ending = Ending { phases: self, participants, driver, front_end };
+        if front_end.has_final_checks() {
+            ending.probe_then_read().await?;
+        } else {
+            ending.read_then_probe().await?;
         }
         driver.dismiss();
         if !participants.clients.iter().all(StartedClient::has_ended) {
             self.clients_finish(&participants.clients).await;
         }
-        Some(driver.has_any_read())
+        Ok(driver.has_any_read())
+    }
+}
+
+impl Ending<'_> {
+    /// The usual ending. The reads come first, because a probe's write could overwrite a lost value.
+    async fn read_then_probe(&self) -> Result<(), NodeFailed> {
+        if self.recover_and_read().await? != Health::Healthy {
+            return Ok(());
+        }
+        let (restart, is_watched) = (self.take_restart(), self.phases.draws_watch());
+        // A fixed sequence of faults never ends with a restart, after which the reads are repeated anyway.
+        let may_read_twice =
+            is_watched || self.phases.plan.expects_faults && self.front_end.weather().is_none();
+        if let Some(restart) = restart {
+            self.reopen_history();
+            // Probe before the restart, which would release a leaked lock.
+            let health = self.probe(ProbeLog::InHistory, false).await;
+            if health != Health::Broken {
+                self.write_through_each().await;
+                self.restart(&restart).await?;
+            }
+            // The probes have written, so the history needs new final reads in any case.
+            if self.recover_and_read().await? != Health::Healthy || health == Health::Broken {
+                return Ok(());
+            }
+        } else if may_read_twice && !self.writers_with_roles().is_empty() && self.front_end.is_history_valid()
+        {
+            self.reopen_history();
+            self.write_through_each().await;
+            if self.recover_and_read().await? != Health::Healthy {
+                return Ok(());
+            }
+        }
+        // A probe may end the run, so close the history first.
+        self.phases.set_history_complete(true);
+        self.probe(ProbeLog::InTrace, is_watched).await;
+        Ok(())
     }
 
-    /// Prepares the history for another round of final reads. Those already made then count as ordinary reads.
-    fn reopen_history(&self, front_end: &dyn ClusterFrontEnd) {
-        self.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
-        front_end.reopen_history();
+    /// The ending of a test with its own final checks. Those must see no write that the history lacks, and may shut the
+    /// servers down, so the probes come first.
+    async fn probe_then_read(&self) -> Result<(), NodeFailed> {
+        self.phases.recover(self.participants).await?;
+        if self.probe_and_read(self.phases.draws_watch()).await? != Health::Healthy {
+            return Ok(());
+        }
+        if let Some(restart) = self.take_restart() {
+            self.reopen_history();
+            self.restart(&restart).await?;
+            self.phases.recover(self.participants).await?;
+            if self.probe_and_read(false).await? != Health::Healthy {
+                return Ok(());
+            }
+        }
+        self.phases.set_history_complete(true);
+        Ok(())
     }
 
-    /// Waits until the servers are ready, and then for the recovery time. Returns `None` if a node has failed.
-    async fn recover(&self, participants: &Participants) -> Option<()> {
-        self.wait_until_ready_again(participants).await;
-        sleep(self.plan.recovery).await;
-        self.settle(participants).await;
-        (!self.evidence.has_failed_node()).then_some(())
+    async fn probe_and_read(&self, is_watched: bool) -> Result<Health, NodeFailed> {
+        self.phases.expect_recovery();
+        let of_probes = self.probe(ProbeLog::InHistory, is_watched).await;
+        self.write_through_each().await;
+        let of_reads = self.recover_and_read().await?;
+        Ok(if of_probes == Health::Broken { of_probes } else { of_reads })
     }
 
-    /// Restarts the servers batch by batch. Returns `None` if a node has failed.
-    async fn restart(
-        &self,
-        participants: &Participants,
-        driver: &Driver,
-        front_end: &dyn ClusterFrontEnd,
-        restart: &FinalRestart,
-    ) -> Option<()> {
-        self.world.note("the servers restart, and the final reads are repeated");
+    /// Gives the servers time to recover, makes a round of final reads, and compares the replicas. Some systems repair
+    /// a replica only when it is read, so the comparison comes last.
+    async fn recover_and_read(&self) -> Result<Health, NodeFailed> {
+        let Self { phases, participants, .. } = *self;
+        phases.recover(participants).await?;
+        phases.expect_recovery();
+        let read_again = async || {
+            if !self.front_end.is_history_valid() || phases.recover(participants).await.is_err() {
+                return Health::NoEvidence;
+            }
+            self.reopen_history();
+            self.read_round().await
+        };
+        Ok(match self.read_round().await {
+            Health::Healthy => phases.converge(participants, read_again).await,
+            other => other,
+        })
+    }
+
+    /// Returns the planned restart, unless the history is already invalid. The restart could repair the damage.
+    fn take_restart(&self) -> Option<FinalRestart> {
+        let restart = self.phases.faults.take_final_restart()?;
+        if self.front_end.is_quiet() || !self.front_end.is_history_valid() { None } else { Some(restart) }
+    }
+
+    /// Prepares the history for another round of final reads. Those already made then count as ordinary reads. The
+    /// check looks only at each client's last reads, so call this only if the history is valid so far.
+    fn reopen_history(&self) {
+        self.phases.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
+        self.front_end.reopen_history();
+    }
+
+    /// Restarts the servers batch by batch.
+    async fn restart(&self, restart: &FinalRestart) -> Result<(), NodeFailed> {
+        self.phases.world.note("the servers restart, and the final reads are repeated");
         for (index, batch) in restart.batches.iter().enumerate() {
             if index > 0 {
-                self.wait_for_answers(driver, front_end).await;
-                self.recover(participants).await?;
+                self.wait_for_answers().await;
+                self.phases.recover(self.participants).await?;
             }
             // A program has asked for a period without faults.
-            if front_end.is_quiet() {
+            if self.front_end.is_quiet() {
                 break;
             }
-            self.faults.restart_finally(restart, batch).await;
+            self.phases.faults.restart_finally(restart, batch).await;
         }
-        Some(())
+        Ok(())
     }
 
-    /// Has the adapters perform one round of final reads. Returns whether any has read everything.
-    async fn read_round(&self, participants: &Participants, driver: &Driver) -> bool {
-        let is_damaged = |server: &&Rc<dyn Server>| self.stage.is_damaged(server.id());
+    /// Has the adapters perform one round of final reads. The result is `Healthy` if any has read everything.
+    async fn read_round(&self) -> Health {
+        let Self { phases, participants, driver, .. } = *self;
+        let is_damaged = |server: &&Rc<dyn Server>| phases.stage.is_damaged(server.id());
         let damaged = |servers: &[Rc<dyn Server>]| servers.iter().filter(is_damaged).count();
         let mut members = participants.servers.clone();
-        members.retain(|server| !self.faults.is_kept_down(server.id()));
+        members.retain(|server| !phases.faults.is_kept_down(server.id()));
         let lacks_quorum =
             |group: &Vec<Rc<dyn Server>>| !is_majority(group.len() - damaged(group), group.len());
         let lost_group = Participants::groups(&members).find(lacks_quorum);
-        driver.must_all_read.set(self.must_all_read());
+        driver.must_all_read.set(phases.must_all_read());
         driver.begin_reads(match lost_group {
             Some(_) => GroupDamage::HalfOrMore,
             None if damaged(&participants.servers) > 0 => GroupDamage::Minority,
@@ -141,19 +180,20 @@ impl Phases {
         while !is_over() {
             let before = driver.final_reads.get();
             let busy = || participants.clients.iter().filter(|client| !is_done(client)).cloned().collect();
-            self.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
+            phases.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
         }
         // Record that not all clients could read, so that the run is compared with the rehearsal.
-        if driver.has_skipped_reads.take() && self.plan.strictness.policy() != PartialOutages::Warn {
+        if driver.has_skipped_reads.take() && phases.plan.strictness.policy() != PartialOutages::Warn {
             let share = WorkingShare::Only(participants.clients.len());
             let found = Measurement { capability: Capability::Clients(RequestKind::Read), share };
-            self.evidence.add_shortfalls([found]);
+            phases.evidence.suspicions().shortfalls.push(found);
         }
-        if let Some(group) = lost_group
-            && !driver.has_any_read()
-        {
-            self.evidence.add_gap(MissingEvidence::LostToDamage { role: group[0].group().to_owned() });
+        if driver.has_any_read() {
+            return Health::Healthy;
         }
-        driver.has_any_read()
+        if let Some(group) = lost_group {
+            phases.evidence.add_gap(MissingEvidence::LostToDamage { role: group[0].group().to_owned() });
+        }
+        Health::NoEvidence
     }
 }

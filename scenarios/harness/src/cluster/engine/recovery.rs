@@ -27,7 +27,26 @@ pub(super) fn has_struck(activity: &Activity) -> bool {
     !activity.faults.is_empty() || activity.has_unnoticed_partition()
 }
 
+/// A node has failed, so the rest of the ending is skipped.
+pub(super) struct NodeFailed;
+
 impl Phases {
+    /// Waits until the servers are ready, and then for the recovery time.
+    pub(super) async fn recover(&self, participants: &Participants) -> Result<(), NodeFailed> {
+        self.wait_until_ready_again(participants).await;
+        self.idle_for(self.plan.recovery).await;
+        self.settle(participants).await;
+        if self.evidence.has_failed_node() { Err(NodeFailed) } else { Ok(()) }
+    }
+
+    /// Lets time pass, and measures what that costs. If the time is zero, the whole run so far has to tell.
+    async fn idle_for(&self, time: Duration) {
+        let (earlier_events, measured) =
+            if time.is_zero() { (0, self.world.now()) } else { (self.world.events(), time) };
+        sleep(time).await;
+        self.idle_events.set(((self.world.events() - earlier_events) as f64 / measured.as_secs_f64()) as u64);
+    }
+
     pub(super) async fn wait_until_ready_again(&self, participants: &Participants) {
         self.wait_until_ready(&participants.servers, "the nodes are ready again after the storm").await;
     }
@@ -35,7 +54,8 @@ impl Phases {
     /// Ends a test without clients: the nodes must become ready, and still be so after a while.
     pub(super) async fn recover_without_clients(&self, participants: &Participants) {
         self.wait_until_ready_again(participants).await;
-        sleep(CALM_WITHOUT_CLIENTS).await;
+        self.idle_for(CALM_WITHOUT_CLIENTS).await;
+        self.watch_without_requests(participants).await;
         self.wait_until_ready(&participants.servers, "the nodes are still ready at the end").await;
     }
 
@@ -64,9 +84,11 @@ impl Phases {
         }
     }
 
-    /// Returns whether a disk has failed. Many databases then refuse writes on purpose.
+    /// Returns whether a disk has lost data, or has failed and no operator helps. Many databases then refuse writes.
     pub(super) fn may_refuse_writes(&self, participants: &Participants) -> bool {
-        participants.server_nodes().any(|node| self.faults.has_fault_that_explains_crash(node))
+        let may_refuse =
+            |node| self.faults.has_fault_that_explains_crash(node) && !self.faults.is_repaired(node);
+        participants.server_nodes().any(|node| self.stage.is_damaged(node) || may_refuse(node))
     }
 
     /// Returns whether the clients' last writes have all failed, although they came after the recovery.

@@ -15,7 +15,8 @@ use stormglass_sim::time::sleep;
 
 use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY};
 use crate::outcome::{
-    Baseline, Capability, Experiment, MissingEvidence, RequestKind, RunPass, Verdict, WorkingShare, excerpt,
+    Baseline, Capability, Experiment, LoadSample, MissingEvidence, RehearsalPlan, RequestKind, Verdict,
+    WorkingShare, excerpt,
 };
 use crate::recovery::{PROBE_TIMEOUT, Probe, ProbeOp};
 use crate::support::span;
@@ -27,22 +28,22 @@ const WORKLOAD: Duration = Duration::from_secs(2);
 const DOWNTIME: Duration = Duration::from_millis(100);
 
 impl Phases {
-    /// Performs the steps above. An action must succeed `repeats` times to count as repeatable.
+    /// Performs the steps above.
     pub(super) async fn rehearse(
         &self,
         participants: &Participants,
         front_end: &dyn ClusterFrontEnd,
-        repeats: u64,
+        plan: &RehearsalPlan,
     ) {
         let answer = format!("ready after {}", span(self.world.now()));
         self.evidence.transcribe("the servers start", &answer, true);
         sleep(WORKLOAD).await;
         match &participants.driver {
-            Some(driver) => self.rehearse_operations(driver, front_end).await,
-            None => self.evidence.set_baseline(Baseline::default(), Vec::new()),
+            Some(driver) => self.rehearse_operations(driver, front_end, plan).await,
+            None => self.evidence.rehearsal().baseline = Some(Baseline::default()),
         }
         if let Some(driver) = &participants.driver
-            && let RunPass::Rehearsal { experiment: Some(experiment), .. } = &self.pass
+            && let Some(experiment) = &plan.experiment
         {
             self.experiment(experiment, participants, driver, front_end).await;
         }
@@ -51,7 +52,7 @@ impl Phases {
         }
         // `Commands` is the kind of fault that starts actions.
         if !front_end.targets_of(Kind::Commands).is_empty() {
-            self.rehearse_actions(participants, front_end, repeats).await;
+            self.rehearse_actions(participants, front_end, plan.repetitions.actions).await;
         }
         let member_list = self.faults.member_list();
         let mut members = front_end.targets_of(Kind::Membership);
@@ -77,7 +78,12 @@ impl Phases {
     }
 
     /// Ends the ordinary operations, and records as the baseline what works in an examination.
-    async fn rehearse_operations(&self, driver: &Driver, front_end: &dyn ClusterFrontEnd) {
+    async fn rehearse_operations(
+        &self,
+        driver: &Driver,
+        front_end: &dyn ClusterFrontEnd,
+        plan: &RehearsalPlan,
+    ) {
         // Servers that are ready may still have to elect a leader.
         let give_up_at = self.world.now() + self.plan.deadline.min(PROBE_TIMEOUT);
         while self.answers.as_ref().is_some_and(|answers| answers.borrow().awaits_first_success())
@@ -86,14 +92,11 @@ impl Phases {
             sleep(RETRY).await;
         }
         driver.pause();
-        if let RunPass::Rehearsal { operations, .. } = self.pass.clone() {
-            for (name, successes) in operations {
-                // Repeat the operation to see whether it stops working even without faults. Use twice the successes of
-                // the run with faults, since attempts with unknown outcomes may have taken effect too.
-                for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
-                    let probe = Probe::new(client, ProbeOp::Operation(name.clone()));
-                    driver.probe(probe, ProbeLog::InHistory).await;
-                }
+        for (name, successes) in &plan.repetitions.operations {
+            // Repeat the operation to see whether it stops working even without faults. Use twice the successes of the
+            // run with faults, since attempts with unknown outcomes may have taken effect too.
+            for client in driver.names().into_iter().cycle().take(2 * *successes as usize) {
+                driver.probe(Probe::new(client, ProbeOp::Operation(name.clone())), ProbeLog::InHistory).await;
             }
         }
         let examiner = self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory);
@@ -115,9 +118,8 @@ impl Phases {
                 _ => {}
             }
         }
-        if self.meter.with(|availability| availability.scope.has_large_values)
-            || examiner.observed_errors().iter().any(|sample| !sample.class.is_small())
-        {
+        let has_failed_large = |sample: &LoadSample| !sample.class.is_small() && sample.failures > 0;
+        if self.meter.with(|it| it.scope.has_large_values || it.load.observed.iter().any(has_failed_large)) {
             self.evidence.request_experiment(Experiment::LargeRequests);
         }
     }
@@ -131,14 +133,16 @@ impl Phases {
         driver: &Driver,
         front_end: &dyn ClusterFrontEnd,
     ) {
-        self.evidence.begin_experiment();
+        // The steps and warnings so far repeat those of the rehearsal.
+        self.evidence.rehearsal().transcript.clear();
+        self.evidence.rehearsal().warnings.clear();
         let examiner = self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InTrace);
         match experiment {
             Experiment::CutOff => self.cut_off_replicas(participants, driver).await,
             Experiment::LargeRequests => examiner.rehearse_classes().await,
             Experiment::Load { classes, warm_up } => {
-                let (samples, only_warns) = (examiner.samples_without_faults(classes, *warm_up).await, false);
-                self.evidence.add_load_samples(samples, only_warns);
+                let samples = examiner.samples_without_faults(classes, *warm_up).await;
+                self.evidence.rehearsal().baseline.get_or_insert_default().load = samples;
             }
         }
         self.give_up(MissingEvidence::StoryUnfinished).await;

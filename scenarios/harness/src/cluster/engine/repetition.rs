@@ -12,7 +12,7 @@ use stormglass_sim::time::{sleep, timeout};
 
 use super::convergence::reads_like_error;
 use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, RESTART, RETRY, Server};
-use crate::outcome::{Baseline, Capability, Measurement, MissingEvidence, RunPass, WorkingShare};
+use crate::outcome::{Baseline, Capability, Measurement, MissingEvidence, WorkingShare};
 
 /// How many rounds over all servers an action gets to succeed once. The pause between the rounds grows.
 const BRIEF_ROUNDS: u32 = 3;
@@ -118,7 +118,10 @@ impl Phases {
                 survives = false;
             }
         }
-        self.evidence.add_actions_to_baseline(&found, survives);
+        let mut report = self.evidence.rehearsal();
+        let baseline = report.baseline.get_or_insert_default();
+        baseline.survives_actions = survives;
+        baseline.extend(&found);
     }
 
     /// Tries an action on each server. Returns whether it has succeeded on one, without timing out or stopping a
@@ -176,12 +179,11 @@ impl Phases {
     pub(super) async fn repeat_actions(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let was_shut_down =
             |server: &Rc<dyn Server>| server.has_finished() && self.world.has_ever_listened(server.id());
-        let baseline = match &self.pass {
-            _ if participants.servers.iter().any(was_shut_down) => return,
-            RunPass::First => None,
-            RunPass::Second(baseline) => Some(baseline),
-            RunPass::Only | RunPass::Rehearsal { .. } => return,
-        };
+        let baseline = self.pass.awaited.as_ref();
+        if baseline.is_none() && !self.pass.lists_suspicions || participants.servers.iter().any(was_shut_down)
+        {
+            return;
+        }
         let (mut due, mut others) = (Vec::new(), Vec::new());
         for trial in self.trials() {
             let servers = self.working_servers(&trial);
@@ -212,7 +214,7 @@ impl Phases {
 
     /// Tries the actions briefly, in a seed's first pass. If the rehearsal does better, the seed gets a second pass.
     async fn list_failing_actions(&self, mut due: Vec<ActionTrial>) {
-        self.evidence.note_repeated_actions(due.iter().map(|trial| trial.name.clone()));
+        self.evidence.suspicions().repeated.extend(due.iter().map(|trial| trial.name.clone()));
         for round in 0..BRIEF_ROUNDS {
             for trial in due.iter_mut().filter(|trial| trial.successes == 0) {
                 sleep(RETRY * round).await;
@@ -220,7 +222,7 @@ impl Phases {
             }
         }
         let found = due.iter().map(ActionTrial::measurement).filter(|found| found.share != WorkingShare::All);
-        self.evidence.add_shortfalls(found);
+        self.evidence.suspicions().shortfalls.extend(found);
     }
 
     /// Retries the `due` actions, in a second pass, until they work as in the baseline. Returns those that never do.

@@ -1,7 +1,7 @@
 //! Reports behaviour that a correct system could show too: as a warning, or in a strict test as missing evidence.
 
 use crate::Stage;
-use crate::outcome::MissingEvidence;
+use crate::outcome::{Health, MissingEvidence};
 use crate::recovery::{Outage, PartialOutages};
 
 /// How a test treats behaviour that may or may not be a bug.
@@ -35,20 +35,23 @@ impl Strictness {
         }
     }
 
-    /// Records each outage as missing evidence or as a warning. Returns whether the run can still pass.
-    pub(super) fn report_outages(self, stage: &Stage, outages: impl IntoIterator<Item = Outage>) -> bool {
+    /// Records each outage as missing evidence or as a warning. The result is `Broken` if one prevents a pass.
+    pub(super) fn report_outages(self, stage: &Stage, outages: impl IntoIterator<Item = Outage>) -> Health {
         // A test that has chosen a policy needs no advice on how to choose one.
         let is_declared = self.policy() != PartialOutages::Auto && self.syntax != AdviceSyntax::Flags;
-        let (evidence, mut may_pass) = (&stage.context().evidence, true);
+        let (evidence, mut health) = (&stage.context().evidence, Health::Healthy);
         for Outage { gap: missing, prevents_pass, error } in outages {
             if prevents_pass {
-                may_pass = false;
+                health = Health::Broken;
                 evidence.add_outage(missing, error);
             } else {
-                evidence.note(if is_declared { missing.warning() } else { self.warning(&missing) });
+                evidence.note_outage(if is_declared { missing.warning() } else { self.warning(&missing) });
+                if health == Health::Healthy {
+                    health = Health::NoEvidence;
+                }
             }
         }
-        may_pass
+        health
     }
 
     /// Says what was seen, and what the test can declare about it.

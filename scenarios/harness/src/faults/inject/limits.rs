@@ -82,7 +82,10 @@ impl Injector {
         }
         let starts = self.world.starts(node);
         self.active.impose(self.world, vec![Effect::Outage(node, kind)]).during(self.affect(due, node)).await;
-        self.restart_after_disk_error(node, kind).await;
+        if self.world.starts(node) > starts {
+            self.disturb_recovery(node).await;
+        }
+        self.call_operator(node).await;
         if self.world.starts(node) > starts {
             self.await_readiness(node).await;
         }

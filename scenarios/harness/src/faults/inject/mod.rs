@@ -9,9 +9,9 @@
 
 mod administration;
 mod crash_points;
+mod disk_errors;
 mod effects;
 mod limits;
-mod operator;
 mod report;
 mod roles;
 mod wait;
@@ -42,7 +42,7 @@ use super::step::{Fault, FaultOrigin, PlanStep, Script};
 use super::topology::Topology;
 use super::traffic::PeerTraffic;
 use crate::support::{is_kept_by_shrinker, planned_fault_stream};
-use crate::weather::{Kind, Weather};
+use crate::weather::{DiskRate, Kind, Weather};
 
 /// The interval at which a fault tests a condition that it waits for.
 const POLL: Duration = Duration::from_millis(10);
@@ -69,6 +69,8 @@ pub(crate) struct Injector {
     waits_for_progress: bool,
     /// Whether an upgrade or the final outage may stop servers after the end of the storm.
     has_late_outages: bool,
+    /// The errors that may strike the disk of a server when it restarts.
+    recovery_errors: Vec<DiskRate>,
     /// The number of writes that were acknowledged before the storm.
     earlier_writes: u64,
     /// The order of the servers that each `ServerOrder` has resolved to, by its field `random`.
@@ -158,6 +160,7 @@ impl Injector {
             script_index: None,
             waits_for_progress: false,
             has_late_outages: false,
+            recovery_errors: Vec::new(),
             earlier_writes: shared.borrow().progress.writes,
             rankings: RefCell::default(),
             leader: Cell::default(),
@@ -173,6 +176,7 @@ impl Injector {
         weather: Option<&Weather>,
     ) {
         self.has_removable_faults = true;
+        self.recovery_errors.clone_from(&script.rates.recoveries);
         if let Some(weather) = weather {
             self.max_down = weather.max_down;
             self.random_storm_length = Some(script.lasts);
@@ -204,6 +208,7 @@ impl Injector {
         }
         active::end_all(this.world, &this.topology, &this.active);
         this.shared.borrow_mut().progress.wants_reads = false;
+        this.restart_after_storm().await;
     }
 
     /// Takes the steps of one planner outside of a storm, and returns when its faults have ended.

@@ -26,8 +26,8 @@ use self::timeline::{TimedFault, Timeline};
 use super::planner::Planner;
 use super::step::{Fault, PlanStep, Script};
 use super::topology::Topology;
-use crate::support::{Occurs, STYLE, SmallRng};
-use crate::weather::{FaultPlan, FaultRates, Kind, PartitionShape, Weather, lossy_link};
+use crate::support::{Occurs, RandomStream, STYLE, SmallRng};
+use crate::weather::{DiskRate, FaultPlan, FaultRates, Kind, PartitionShape, Weather, lossy_link};
 
 /// The longest delay of a late message.
 pub(crate) const LATE: Duration = Duration::from_secs(4);
@@ -46,19 +46,29 @@ pub(crate) struct PlanInputs<'a> {
     pub(crate) has_workload: bool,
     /// Whether the test has the check `progress`.
     pub(crate) checks_progress: bool,
-    /// Whether a server is restarted after a disk error.
-    pub(crate) has_operator: bool,
+    /// Whether the edition has disk errors among its default faults.
+    pub(crate) has_all_faults: bool,
     pub(crate) is_lossy: bool,
 }
 
 impl PlanInputs<'_> {
-    /// Adapts the rates that a planner has drawn to `is_lossy` and `has_operator`.
+    /// Adapts the rates that a planner has drawn to `is_lossy` and `has_all_faults`.
     fn adapt_rates(&self, rates: &mut FaultRates) {
         if self.is_lossy {
             rates.link = Some(lossy_link());
         }
-        // Errors that all disks have throughout the storm would keep every server restarting.
-        rates.disks.retain(|rate| !(self.has_operator && rate.kind.fails_disk()));
+        if !self.has_all_faults {
+            return;
+        }
+        // Errors that all disks have throughout the storm would keep every server restarting, so they strike only
+        // recoveries. Most seeds with such errors fail reads, which many servers do at no other time.
+        rates.disks.retain(|rate| !rate.kind.fails_disk());
+        let stream = RandomStream::Weather("recoveries").open(self.world);
+        for (kind, percent) in [(Kind::ReadErrors, 50), (Kind::WriteErrors, 10), (Kind::SyncErrors, 10)] {
+            if self.weather.has(kind) && stream.chance(Ratio::percent(percent)) {
+                rates.recoveries.push(DiskRate { kind, rate: Ratio::percent(50) });
+            }
+        }
     }
 }
 

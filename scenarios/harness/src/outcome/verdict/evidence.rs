@@ -7,7 +7,7 @@ use stormglass_sim::activity::Activity;
 
 use super::answers::AnswerSummary;
 use super::rust_story::RustStory;
-use super::{MissingEvidence, Process, exits};
+use super::{MissingEvidence, Process, ProcessKind, exits};
 use crate::outcome::{ActionCounts, ErrorCounts, Operations, Tested};
 
 /// The recorded facts about a run, from which its verdict is computed.
@@ -44,6 +44,8 @@ pub(crate) struct Evidence {
     pub(crate) expects_faults: bool,
     /// The time at which the clients finished their work. Servers may shut down after that.
     pub(crate) clients_finished_at: Option<Duration>,
+    /// The time from which the servers were watched for minutes, in a seed that does so.
+    pub(crate) watched_from: Option<Duration>,
     /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by a newline.
     pub(crate) last_output: String,
 }
@@ -73,10 +75,7 @@ impl Evidence {
     pub(super) fn summarize(&self, tested: &mut Tested) {
         let tolerated = |process| exits::tolerated(process).chain(exits::tolerated_children(process));
         for exit in self.processes.iter().flat_map(tolerated) {
-            if !exit.is_explained {
-                *tested.unexplained_exits.entry(exit.text.clone()).or_default() += 1;
-            }
-            *tested.exits.entry(exit.text).or_default() += 1;
+            exit.add_to(tested);
         }
         let checks_that_ran = self.checks.iter().filter(|(_, ran)| **ran);
         tested.checks.extend(checks_that_ran.map(|(check, _)| (check.clone(), 1)));
@@ -88,6 +87,13 @@ impl Evidence {
         tested.longest_stall_ns = self.longest_stall.as_nanos() as u64;
         tested.notes.extend(self.processes.iter().filter_map(exits::hidden_failure).map(|note| (note, 1)));
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
+    }
+
+    /// Returns the roles by which the signatures of failures name the clients.
+    pub(crate) fn client_roles(&self) -> BTreeSet<String> {
+        let all = self.processes.iter().chain(self.rust.nodes.iter().map(|node| &node.process));
+        let clients = all.filter(|process| process.subject == ProcessKind::Client);
+        clients.map(|process| process.identity_role.clone()).collect()
     }
 
     fn skipped_checks(&self) -> impl Iterator<Item = MissingEvidence> {

@@ -4,12 +4,16 @@ use stormglass_sim::process::Exit;
 
 use super::process::{ChildRecord, Execution};
 use super::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};
-use crate::outcome::{Failure, FailureSignature, Verdict, Violation, without_values};
+use crate::outcome::{Failure, FailureSignature, Tested, Verdict, Violation, without_values};
 use crate::support::span;
 
 /// SIGILL, SIGBUS, SIGFPE and SIGSEGV. A program may exit or abort on purpose so that its
 /// supervisor restarts it, but these signals indicate a bug.
 const CRASH_SIGNALS: [i32; 4] = [4, 7, 8, 11];
+
+/// SIGFPE and SIGSEGV, which no disk error explains. A failed read of a memory-mapped file raises SIGBUS, and some
+/// programs stop on a fatal error by trapping deliberately, which raises SIGILL.
+const BUG_SIGNALS: [i32; 2] = [8, 11];
 
 const SIGABRT: i32 = 6;
 
@@ -45,14 +49,15 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
     match process.expectation {
         Expectation::Resident => true,
         _ if end.exit.is_success() => false,
-        _ if process.subject != ProcessKind::Client && start.prior_fault == Some(PriorFault::Damage) => false,
-        // A supervised process fails only by a crash or a programming error. Even those are allowed
-        // after an injected disk error: a failed read of a memory-mapped file raises SIGBUS, and
-        // some programs stop on a fatal error by trapping deliberately.
+        _ if process.subject != ProcessKind::Client && start.prior_fault == Some(PriorFault::Damage) => {
+            !is_excused(process, start.prior_fault, end.exit)
+        }
+        // A supervised process fails only by a crash or a programming error, and a disk error excuses most of those.
         _ if end.is_supervised => {
             let is_counted = process.counts_every_failure && is_defect_of_node(process, end);
             (is_crash || end.is_programming_error || is_counted)
-                && start.prior_fault != Some(PriorFault::DiskError)
+                && !(start.prior_fault == Some(PriorFault::DiskError)
+                    && is_excused(process, start.prior_fault, end.exit))
         }
         // A node may exit with 1 when it is removed from its cluster. Any other error status suggests a panic.
         _ if process.subject == ProcessKind::Node && start.prior_fault == Some(PriorFault::Removal) => {
@@ -62,6 +67,16 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
         // the process is a job that needs a retry or a server that died.
         Expectation::Companion => is_crash || matches!(end.exit, Exit::Signal(_)),
         _ => true,
+    }
+}
+
+/// Returns whether a fault of the disk excuses an exit. Editions 1 and 2 allow any exit after a loss of data.
+fn is_excused(process: &Process, fault: Option<PriorFault>, exit: Exit) -> bool {
+    let is_bug = BUG_SIGNALS.iter().any(|signal| is_by_signal(exit, *signal));
+    match fault {
+        Some(PriorFault::Damage) => !(is_bug && process.counts_every_failure),
+        Some(PriorFault::DiskError) => !is_bug,
+        _ => false,
     }
 }
 
@@ -113,14 +128,14 @@ pub(super) fn failures(process: &Process, end: &ProcessEnd, violation: Violation
 fn is_failure_of_child(process: &Process, record: &ChildRecord) -> bool {
     let is_crash = matches!(record.child.exit, Exit::Signal(signal) if CRASH_SIGNALS.contains(&signal));
     let is_of_test = matches!(process.subject, ProcessKind::Client | ProcessKind::Command);
-    is_crash && !record.is_explained() && !is_of_test
+    is_crash && !is_excused(process, record.prior_fault, record.child.exit) && !is_of_test
         || process.counts_every_failure && is_defect_of_child(process, record)
 }
 
 /// Returns whether a descendant of a node's program has aborted or shown a defect, and no fault explains that.
 fn is_defect_of_child(process: &Process, record: &ChildRecord) -> bool {
     let is_defect = record.child.is_defect || record.child.exit == Exit::Signal(SIGABRT);
-    is_defect && process.is_of_node() && !record.is_explained()
+    is_defect && process.is_of_node() && !is_excused(process, record.prior_fault, record.child.exit)
 }
 
 /// Returns the failed children of a process, except one whose status it passed on, as a wrapper script does.
@@ -161,8 +176,39 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
 /// An exit that does not fail the run.
 pub(super) struct ToleratedExit {
     pub(super) text: String,
-    /// Whether a fault or an action has caused it.
-    pub(super) is_explained: bool,
+    /// The fault or the action that has caused it.
+    pub(super) cause: ExitCause,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum ExitCause {
+    /// Nothing explains the exit, so it gets a warning.
+    Unknown,
+    /// A failing or damaged disk excuses it. The result lists it, since a bug may look the same.
+    Disk,
+    /// The story has stopped or removed the node.
+    Story,
+}
+
+impl ExitCause {
+    pub(super) fn after(fault: Option<PriorFault>) -> Self {
+        match fault {
+            Some(PriorFault::Damage | PriorFault::DiskError) => Self::Disk,
+            Some(PriorFault::Removal) => Self::Story,
+            Some(PriorFault::Command) | None => Self::Unknown,
+        }
+    }
+}
+
+impl ToleratedExit {
+    pub(super) fn add_to(self, tested: &mut Tested) {
+        match self.cause {
+            ExitCause::Unknown => *tested.unexplained_exits.entry(self.text.clone()).or_default() += 1,
+            ExitCause::Disk => *tested.excused_exits.entry(self.text.clone()).or_default() += 1,
+            ExitCause::Story => {}
+        }
+        *tested.exits.entry(self.text).or_default() += 1;
+    }
 }
 
 /// Describes each abnormal end of a child that does not fail the run.
@@ -172,8 +218,10 @@ pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = Tole
         let advice = if is_defect_of_child(process, record) { HIDDEN_BY_RESTART } else { "" };
         let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
         let (title, message) = (process.title(&process.role), quoted(origin.message.as_deref()));
-        let text = format!("the process `{name}` of {title} ended with {exit}{message}{advice}");
-        (!is_routine).then_some(ToleratedExit { text, is_explained: record.is_explained() })
+        let fault = record.prior_fault.filter(|fault| *fault != PriorFault::Removal);
+        let reason = fault.and_then(PriorFault::explanation).map(|why| format!(" {why}")).unwrap_or_default();
+        let text = format!("the process `{name}` of {title} ended with {exit}{reason}{message}{advice}");
+        (!is_routine).then_some(ToleratedExit { text, cause: ExitCause::after(fault) })
     })
 }
 
@@ -191,12 +239,12 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit
             let last_line = quoted(end.output.lines().rev().find_map(|line| line.strip_prefix("| ")));
             let text =
                 format!("{title} was killed because it still ran long after its stop signal{last_line}");
-            return Some(ToleratedExit { text, is_explained: false });
+            return Some(ToleratedExit { text, cause: ExitCause::Unknown });
         }
         if end.is_injected() {
             let text = format!("{title} went down with its node");
             return (process.subject == ProcessKind::Client)
-                .then_some(ToleratedExit { text, is_explained: true });
+                .then_some(ToleratedExit { text, cause: ExitCause::Story });
         }
         if is_failure(process, start, end) || end.exit.is_success() && !process.may_be_server() {
             return None;
@@ -213,7 +261,7 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit
         let is_hidden = end.is_supervised && !is_explained && is_defect_of_node(process, end);
         let advice = if is_hidden { HIDDEN_BY_RESTART } else { "" };
         let text = format!("{title} ended with {} {reason}{message}{advice}", end.exit);
-        Some(ToleratedExit { text, is_explained })
+        Some(ToleratedExit { text, cause: ExitCause::after(start.prior_fault) })
     })
 }
 

@@ -32,7 +32,7 @@ pub(crate) use findings::failure_of;
 pub use process::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};
 pub(crate) use process::{ChildRecord, Execution};
 pub use recovery::COMPANION_STAYS;
-pub(crate) use recovery::{has_failed_node, is_recovering, keeps_failing};
+pub(crate) use recovery::{has_exit_in_watch, has_failed_node, is_recovering, keeps_failing};
 pub(crate) use rust_story::{NodePanic, NodeRecord, ProgramState};
 pub use sanitizers::{SanitizerReport, SanitizerReports};
 

@@ -130,12 +130,6 @@ pub(crate) struct ChildRecord {
     pub(crate) prior_fault: Option<PriorFault>,
 }
 
-impl ChildRecord {
-    pub(super) fn is_explained(&self) -> bool {
-        matches!(self.prior_fault, Some(PriorFault::Damage | PriorFault::DiskError))
-    }
-}
-
 /// One execution of a process, from a start or restart until its exit.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Execution {

@@ -50,7 +50,10 @@ pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
         // The process still runs, or will be started again.
         let is_alive = process.expectation == Expectation::Companion
             || process.last_end().is_none_or(|end| end.is_supervised);
-        is_alive && server_quit(evidence, process).is_none() && problem(evidence, process).is_some()
+        is_alive
+            && server_quit(evidence, process).is_none()
+            && periodic_exits(evidence, process).is_none()
+            && problem(evidence, process).is_some()
     })
 }
 
@@ -126,6 +129,7 @@ fn problem(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
         Expectation::Companion => failed_companion(process),
         _ => server_quit(evidence, process)
             .or_else(|| crash_loop(process))
+            .or_else(|| periodic_exits(evidence, process))
             .or_else(|| seems_down(evidence, process).map(ProcessProblem::Gap)),
     }
 }
@@ -192,13 +196,38 @@ fn server_quit(evidence: &Evidence, process: &Process) -> Option<ProcessProblem>
 fn crash_loop(process: &Process) -> Option<ProcessProblem> {
     let start = unrecovered_start(process)?;
     let end = start.own_end().filter(|end| !end.exit.is_success())?;
-    let name = process.title(&process.name);
     let has_worked =
         |other: &Execution| other.was_ready || other.lasted >= STAYED_UP.min(stable_uptime(start));
     if !process.starts.iter().any(has_worked) {
-        let exit = end.exit.to_string();
+        let (name, exit) = (process.title(&process.name), end.exit.to_string());
         return Some(ProcessProblem::Gap(MissingEvidence::NeverStayedUp { name, exit }));
     }
+    Some(repeated_failure(process, start, end))
+}
+
+/// Returns the executions that had long seemed stable, and then ended with an error while the servers were watched.
+fn exits_in_watch<'a>(evidence: &'a Evidence, process: &'a Process) -> impl Iterator<Item = &'a Execution> {
+    process.starts.iter().filter(|start| {
+        process.may_be_server()
+            && start.prior_fault.is_none_or(|fault| fault == PriorFault::Command)
+            && start.lasted >= STAYED_UP
+            && start.own_end().is_some_and(|end| !end.exit.is_success())
+            && evidence.watched_from.is_some_and(|from| start.at + start.lasted >= from)
+    })
+}
+
+pub(crate) fn has_exit_in_watch(evidence: &Evidence) -> bool {
+    evidence.processes.iter().any(|process| exits_in_watch(evidence, process).next().is_some())
+}
+
+/// Reports a server that keeps failing, but too rarely for a crash loop. One exit may be a late effect of a fault.
+fn periodic_exits(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
+    let start = exits_in_watch(evidence, process).skip(1).last()?;
+    Some(repeated_failure(process, start, start.own_end()?))
+}
+
+fn repeated_failure(process: &Process, start: &Execution, end: &ProcessEnd) -> ProcessProblem {
+    let name = process.title(&process.name);
     let witness = format!(
         "{name} keeps failing\n{} of its {} starts ended by themselves, the latest after {} with {}{}",
         process.starts.iter().filter_map(Execution::own_end).count(),
@@ -207,7 +236,7 @@ fn crash_loop(process: &Process) -> Option<ProcessProblem> {
         end.exit,
         end.output
     );
-    Some(stalled(process, format!("the node {} recovers", process.role), witness))
+    stalled(process, format!("the node {} recovers", process.role), witness)
 }
 
 /// Returns whether a server may have quit because one of the story's commands removed it from the cluster. At least one

@@ -8,6 +8,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 use stormglass_sim::activity::{Activity, FailedAttempt, Phase, Traffic};
 
+use super::exits::{ExitCause, ToleratedExit};
 use super::{
     AnswerSummary, Expectation, MissingEvidence, PriorFault, Process, ProcessEnd, ProcessKind, RunExtent,
     exits,
@@ -110,14 +111,16 @@ impl NodeRecord {
     }
 
     /// Describes each unsuccessful exit that was tolerated, with the reason.
-    fn tolerated_exits(&self) -> impl Iterator<Item = String> {
+    fn tolerated_exits(&self) -> impl Iterator<Item = ToleratedExit> {
         self.process.starts.iter().filter_map(|start| {
             let is_tolerated =
                 |end: &&ProcessEnd| !end.exit.is_success() && !exits::is_failure(&self.process, start, end);
             let end = start.own_end().filter(is_tolerated)?;
             let reason = start.prior_fault.and_then(PriorFault::explanation).unwrap_or("as the story allows");
             let message = exits::quoted(end.symptoms.origin.message.as_deref());
-            Some(format!("{} ended with {} {reason}{message}", self.process.name, end.exit))
+            let text = format!("{} ended with {} {reason}{message}", self.process.name, end.exit);
+            let is_of_disk = ExitCause::after(start.prior_fault) == ExitCause::Disk;
+            Some(ToleratedExit { text, cause: if is_of_disk { ExitCause::Disk } else { ExitCause::Story } })
         })
     }
 
@@ -145,7 +148,7 @@ impl RustStory {
         tested: &mut Tested,
     ) {
         for exit in self.nodes.iter().flat_map(NodeRecord::tolerated_exits) {
-            *tested.exits.entry(exit).or_default() += 1;
+            exit.add_to(tested);
         }
         let mut warnings = Vec::new();
         if self.is_strict {

@@ -9,7 +9,7 @@ use stormglass_sim::World;
 
 use super::settings::place_in_round;
 use super::{RunEvidence, RunSetup};
-use crate::outcome::{RunPass, SettingRules};
+use crate::outcome::SettingRules;
 use crate::support::RandomStream;
 use crate::weather::conditions::{Condition, Dimension, ROUND};
 
@@ -61,7 +61,7 @@ impl SeedConditions {
 
     /// Returns whether seeds draw conditions. A rehearsal has the plain ones, so that it can serve all seeds.
     pub(crate) fn are_drawn(&self) -> bool {
-        self.setup.story.edition.draws_conditions && !matches!(self.setup.pass, RunPass::Rehearsal { .. })
+        self.setup.story.edition.draws_conditions && self.setup.pass.rehearsal.is_none()
     }
 
     /// Returns the value that the user has chosen for a dimension, if there is one.
@@ -114,7 +114,6 @@ impl SeedConditions {
 
     /// Returns whether this run is a rehearsal that shows whether the setup can be repeated.
     pub fn repeats_setup(&self) -> bool {
-        let is_kept = self.setup.options.settings.kept.contains_key(&Dimension::Start.setting());
-        is_kept && matches!(self.setup.pass, RunPass::Rehearsal { .. })
+        self.setup.pass.rehearsal.as_ref().is_some_and(|rehearsal| rehearsal.repeats_setup)
     }
 }

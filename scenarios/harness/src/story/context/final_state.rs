@@ -15,6 +15,7 @@ const SIGTERM: i32 = 15;
 impl RunContext {
     /// Records each node's final state and the caught panics. Call this after the run, before the world is dropped.
     pub(crate) fn record_programs(&self, panics: Vec<CaughtPanic>) {
+        self.record_unrestarted_servers();
         if self.setup.has_front_end {
             return;
         }
@@ -33,6 +34,16 @@ impl RunContext {
         let panics = panics.into_iter().map(describe).collect();
         let awaits_answer = self.clients.awaits_answer();
         self.evidence.set_final_state(rules.edition.fails_on_errors, nodes, panics, awaits_answer);
+    }
+
+    /// Records what `run/passes.rs` needs to decide whether the operator's restart could cure this run.
+    fn record_unrestarted_servers(&self) {
+        let unrestarted = self.faults.operator().map(|operator| operator.unrestarted()).unwrap_or_default();
+        let is_storm_over = self.world.activity(|activity| activity.phase) == Phase::Calm;
+        let mut suspicions = self.evidence.suspicions();
+        suspicions.unrestarted = unrestarted.into_iter().map(|server| self.world.name(server)).collect();
+        suspicions.is_storm_over = is_storm_over;
+        suspicions.has_own_ending = is_storm_over && !self.faults.has_workload();
     }
 
     /// Describes the panics that are tolerated because of disk errors. Call this before the world is dropped.

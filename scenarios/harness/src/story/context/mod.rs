@@ -27,7 +27,6 @@ pub(crate) use self::conditions::{ConditionInputs, planned_condition};
 pub(crate) use self::evidence::RunEvidence;
 pub(crate) use self::faults::{FaultControl, added_events};
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
-use crate::outcome::RunPass;
 use crate::support::versions::{Edition, FormatSwitches};
 
 /// The inputs of a run, the settings that it has drawn, and the owners of its other state.
@@ -70,14 +69,16 @@ impl RunContext {
 
     /// Returns whether this run is a rehearsal, which has no storm.
     pub fn is_rehearsal(&self) -> bool {
-        matches!(self.setup.pass, RunPass::Rehearsal { .. })
+        self.setup.pass.rehearsal.is_some()
     }
 
     /// Records that the test supports rehearsals, if this run is one. With `is_strict`, a safety violation in the
     /// rehearsal keeps the campaign from passing.
     pub fn begin_rehearsal(&self, is_strict: bool) {
         if self.is_rehearsal() {
-            self.evidence.begin_rehearsal(is_strict);
+            let mut report = self.evidence.rehearsal();
+            report.has_begun = true;
+            report.is_strict = is_strict;
         }
     }
 

@@ -7,7 +7,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-use crate::outcome::{RoleCounts, RunOptions, RunPass};
+use crate::faults::operator::LiveRestarts;
+use crate::outcome::{PassPlan, RoleCounts, RunOptions};
 use crate::story::starts::SharedStarts;
 
 /// The inputs that determine a run or its boot snapshot, apart from overridden decisions.
@@ -31,7 +32,8 @@ pub(crate) struct RunSetup {
     /// Whether a front end, such as that of story files, has built the story and records the evidence itself.
     pub(crate) has_front_end: bool,
     /// Whether this is the run of a seed, or one without faults to compare it with.
-    pub(crate) pass: RunPass,
+    pub(crate) pass: PassPlan,
+    pub(crate) live_restarts: LiveRestarts,
     /// How many servers have answered clients in the rehearsal.
     pub(crate) role_counts: RoleCounts,
     /// Whether `--history` asks for an export of the run's history.

@@ -12,7 +12,7 @@ use crate::outcome::verdict::{
     self, AnswerSummary, Evidence, NodePanic, NodeRecord, Process, SanitizerReport,
 };
 use crate::outcome::{
-    ActionCounts, ErrorCounts, ErrorSource, Failure, MissingEvidence, Operations, QuotedError, RunPass,
+    ActionCounts, ErrorCounts, ErrorSource, Failure, MissingEvidence, Operations, QuotedError,
 };
 use crate::recovery::OpEnding;
 
@@ -57,6 +57,16 @@ impl RunEvidence {
     /// Returns whether ending the run now would report a failed node. If so, later phases can be skipped.
     pub fn has_failed_node(&self) -> bool {
         verdict::has_failed_node(&self.facts())
+    }
+
+    /// Notes that the servers have recovered, and are watched from now on.
+    pub(crate) fn begin_watch(&self) {
+        self.facts().watched_from = Some(self.world.now());
+    }
+
+    /// Returns whether a server that seemed stable has ended with an error since the watch began.
+    pub(crate) fn has_exit_in_watch(&self) -> bool {
+        verdict::has_exit_in_watch(&self.facts())
     }
 
     /// Sets whether the story asks for faults. If it does, a run without any fault counts as having tested nothing.
@@ -141,8 +151,8 @@ impl RunEvidence {
     /// Notes which programs have run on which nodes.
     pub(crate) fn note_executed(&self, usage: &[Usage]) {
         self.facts().executed = usage.to_vec();
-        if let RunPass::Rehearsal { .. } = self.setup.pass {
-            let paths = &mut self.examination().executed;
+        if self.setup.pass.rehearsal.is_some() {
+            let paths = &mut self.rehearsal().executed;
             paths.extend(usage.iter().map(|used| used.program.clone()));
             paths.sort();
             paths.dedup();

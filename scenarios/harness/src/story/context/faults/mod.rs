@@ -24,6 +24,7 @@ use crate::faults::actions::{Action, Actions, MembershipHooks};
 use crate::faults::administrator::Administrator;
 use crate::faults::log::FaultLog;
 use crate::faults::membership::{MemberList, Membership};
+use crate::faults::operator::{Operator, OperatorState};
 use crate::faults::state::{Failover, FindLeader, Hook, StormState};
 use crate::weather::Kind;
 use crate::weather::conditions::Condition;
@@ -54,14 +55,14 @@ impl FaultControl {
         conditions: Rc<SeedConditions>,
     ) -> Self {
         // The default faults then include disk errors, after which a simulated operator restarts a server.
-        let has_operator = setup.story.edition.has_all_faults;
+        let operator = OperatorState::new(setup.story.edition.has_all_faults, setup.live_restarts);
         Self {
             world,
             setup,
             evidence,
             clients,
             conditions,
-            storm: Rc::new(RefCell::new(StormState::new(has_operator))),
+            storm: Rc::new(RefCell::new(StormState::new(operator))),
             storm_length: Cell::default(),
             storm_ended_at: Cell::default(),
             paced_clients: RefCell::default(),
@@ -86,7 +87,18 @@ impl FaultControl {
 
     /// Returns whether a node is restarted if it exits now, because its disk has failed.
     pub fn is_repaired(&self, node: NodeId) -> bool {
-        self.setup.story.edition.has_all_faults && self.world.had_disk_fault(node)
+        self.storm.borrow().operator.is_on_duty() && self.world.had_disk_fault(node)
+    }
+
+    /// Turns off the simulated operator, who restarts servers after disk errors.
+    pub fn dismiss_operator(&self) {
+        self.with(|storm| storm.operator.is_off = true);
+    }
+
+    /// Returns the operator, unless the story has turned it off.
+    pub(crate) fn operator(&self) -> Option<Operator> {
+        let operator = Operator { world: self.world, shared: self.storm.clone() };
+        if self.storm.borrow().operator.is_off { None } else { Some(operator) }
     }
 
     fn with<R>(&self, act: impl FnOnce(&mut StormState) -> R) -> R {

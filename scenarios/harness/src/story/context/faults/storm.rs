@@ -50,8 +50,7 @@ impl FaultControl {
                 actions,
                 has_workload: self.with(|storm| storm.has_workload),
                 checks_progress: self.with(|storm| storm.progress.is_checked),
-                // With the faults of edition 3 comes an operator, who restarts a server after a disk error.
-                has_operator: edition.has_all_faults,
+                has_all_faults: edition.has_all_faults,
                 is_lossy: false,
             };
             let (_, longest_storm) = weather.lasts;
@@ -171,6 +170,9 @@ impl FaultControl {
     }
 
     fn injector(&self, topology: Topology) -> Injector {
+        if let Some(operator) = self.operator().filter(|_| self.setup.story.edition.has_all_faults) {
+            operator.watch(&topology.servers);
+        }
         Injector::new(self.world, &self.storm, topology)
     }
 

@@ -1,0 +1,155 @@
+//! The simulated operator, who restarts a server after a disk error. A correct server may then exit, or refuse work.
+//!
+//! A server that has exited is restarted as soon as its disk works again. One that still runs is left alone, so that
+//! its own recovery code is tested. Only if the run then gets stuck does `run/passes.rs` repeat it with restarts.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::activity::{Ending, Phase};
+use stormglass_sim::time::sleep;
+use stormglass_sim::{NodeId, World, task};
+
+use super::active;
+use super::state::StormState;
+
+const POLL: Duration = Duration::from_secs(1);
+
+/// How long an embedded library may fail its calls after a disk error, in case it resumes by itself.
+const LIBRARY_RECOVERY: Duration = Duration::from_secs(3);
+
+/// When the operator restarts a server that has had a disk error and still runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LiveRestarts {
+    /// The server has to recover by itself.
+    #[default]
+    Never,
+    /// When the storm ends.
+    AfterStorm,
+    /// Soon after the fault of its disk has ended.
+    AfterEachFault,
+}
+
+/// The operator's part of the state of a run.
+#[derive(Default)]
+pub(crate) struct OperatorState {
+    /// Whether the story has turned the operator off.
+    pub(crate) is_off: bool,
+    /// Whether the edition has an operator for all stories. Before that, only Rust cluster tests have one.
+    pub(crate) serves_all_stories: bool,
+    pub(crate) live_restarts: LiveRestarts,
+    /// The servers that the operator looks after.
+    servers: Vec<NodeId>,
+    is_watching: bool,
+    /// For each embedded library whose calls fail since a disk error, the time of the first such call.
+    refusing_since: BTreeMap<NodeId, Duration>,
+}
+
+impl OperatorState {
+    pub(crate) fn new(serves_all_stories: bool, live_restarts: LiveRestarts) -> Self {
+        Self { serves_all_stories, live_restarts, ..Self::default() }
+    }
+
+    /// Returns whether any server is restarted if a disk error stops it, even one that still runs.
+    pub(crate) fn is_on_duty(&self) -> bool {
+        self.serves_all_stories && !self.is_off
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Operator {
+    pub(crate) world: World,
+    pub(crate) shared: Rc<RefCell<StormState>>,
+}
+
+impl Operator {
+    /// From now on, restarts these servers whenever they have exited after a disk error.
+    pub(crate) fn watch(&self, servers: &[NodeId]) {
+        let state = &mut self.shared.borrow_mut().operator;
+        for server in servers {
+            if !state.servers.contains(server) {
+                state.servers.push(*server);
+            }
+        }
+        if !state.is_off && !std::mem::replace(&mut state.is_watching, true) {
+            drop(task::spawn(self.clone().poll()));
+        }
+    }
+
+    async fn poll(self) {
+        // The task ends when it can, since a world in which a task sleeps is never found to be deadlocked.
+        let mut is_needed = true;
+        while is_needed {
+            sleep(POLL).await;
+            let servers = self.shared.borrow().operator.servers.clone();
+            servers.iter().for_each(|server| self.restart_if_ended(*server));
+            is_needed = self.shared.borrow().has_workload
+                || self.world.activity(|activity| activity.phase) != Phase::Calm
+                || servers.iter().any(|server| self.world.had_disk_fault(*server));
+        }
+        self.shared.borrow_mut().operator.is_watching = false;
+    }
+
+    /// Restarts a server that has exited after a disk error, unless a fault still affects it.
+    pub(super) fn restart_if_ended(&self, server: NodeId) {
+        let shared = self.shared.borrow();
+        let may_run = shared.active.fault_of(server).is_none() && !shared.is_stopped(server);
+        let has_ended = match ending_of(self.world, server) {
+            Some(ending) => ending.had_disk_fault && !shared.operator.is_off,
+            // A panic leaves no record of an ending.
+            None => {
+                self.world.had_disk_fault(server) && !self.world.is_up(server) && shared.operator.is_on_duty()
+            }
+        };
+        drop(shared);
+        if may_run && has_ended {
+            active::relaunch(self.world, server);
+        }
+    }
+
+    /// Notes that a call of an embedded library has failed. Many storage engines fail all work after a disk error until
+    /// they are opened again, so this restarts one that has had its time to recover. Returns whether it has done so.
+    pub(crate) fn note_failed_call(&self, library: NodeId) -> bool {
+        let (world, mut shared) = (self.world, self.shared.borrow_mut());
+        if !world.had_disk_fault(library) || shared.active.fault_of(library).is_some() {
+            return false;
+        }
+        let state = &mut shared.operator;
+        let since = state.refusing_since.entry(library).or_insert(world.now());
+        if *since < world.started_at(library) {
+            *since = world.now();
+        }
+        let is_patient = state.serves_all_stories && state.live_restarts == LiveRestarts::Never;
+        if is_patient && world.now() < *since + LIBRARY_RECOVERY {
+            return false;
+        }
+        drop(shared);
+        active::relaunch(world, library);
+        true
+    }
+
+    pub(crate) fn note_successful_call(&self, library: NodeId) {
+        self.shared.borrow_mut().operator.refusing_since.remove(&library);
+    }
+
+    /// Returns the servers that have had a disk error, and whose programs still run.
+    pub(crate) fn unrestarted(&self) -> Vec<NodeId> {
+        let (world, state) = (self.world, &self.shared.borrow().operator);
+        let is_affected =
+            |server: &NodeId| state.is_on_duty() && world.had_disk_fault(*server) && is_live(world, *server);
+        state.servers.iter().copied().filter(is_affected).collect()
+    }
+}
+
+/// Returns whether the program of a node runs. A native node stays up when its main function returns.
+pub(super) fn is_live(world: World, node: NodeId) -> bool {
+    world.is_up(node) && ending_of(world, node).is_none()
+}
+
+/// Returns how the program of a node has ended by itself, unless it was started again.
+pub(crate) fn ending_of(world: World, node: NodeId) -> Option<Ending> {
+    world.endings(node).pop().filter(|ending| ending.start == world.starts(node))
+}

@@ -1,0 +1,135 @@
+//! Merges two executions of one seed. Evidence only accumulates: the later execution cannot remove a failure or an
+//! outage of the earlier one, unless an [`Excuse`] covers it. The result then prints that excuse.
+
+use std::cmp::Reverse;
+
+use super::{Failure, FailureSignature, RunResult, Severity, Verdict, ViolationKind};
+
+/// A reason why a correct system could have failed in an earlier execution. A control run is the proof of each.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Excuse {
+    /// Faults struck during the setup, and a rehearsal that runs the setup twice does not pass either.
+    SetupIsNotRepeatable,
+    /// The setup failed during faults, and again after them, so the run has tested nothing. It may be repeatable as a
+    /// whole, and yet be unable to continue half-done work.
+    SetupCannotResume,
+    /// Probes went to other servers than their clients would choose, and a rehearsal that does so fails too.
+    FailsWithoutFaultsToo,
+    /// The ending repeated this action, which a rehearsal cannot repeat either.
+    ActionIsNotRepeatable(String),
+    /// The final checks ran while something was down that works in the rehearsal. The later execution waits for it.
+    ChecksRanTooEarly,
+    /// These servers stayed up after a disk error. The later execution restarts them, and then everything works.
+    OnlyRestartCures(Vec<String>),
+}
+
+impl Excuse {
+    /// Returns whether this could explain a failure of the execution `earlier`.
+    pub(crate) fn covers(&self, failure: &Failure, earlier: &RunResult) -> bool {
+        use FailureSignature::{Anomaly, Assertion, Exit, History, Sanitizer, Signal};
+        match self {
+            // A setup that is done twice can falsify the initial data, but must not crash a program.
+            Self::SetupIsNotRepeatable => {
+                !matches!(failure.identity, Exit { .. } | Signal { .. } | Sanitizer { .. } | Assertion { .. })
+            }
+            Self::SetupCannotResume => false,
+            // These requests and actions stay out of the history, or follow it.
+            Self::FailsWithoutFaultsToo | Self::ActionIsNotRepeatable(_) => {
+                !matches!(failure.identity, History { .. } | Anomaly { .. })
+            }
+            Self::ChecksRanTooEarly | Self::OnlyRestartCures(_) => may_be_refusal(failure, earlier),
+        }
+    }
+
+    /// Returns the warning with which a result names the excuse.
+    fn warning(&self) -> String {
+        match self {
+            Self::SetupIsNotRepeatable => {
+                "faults during the setup were not tested, because it cannot be repeated".into()
+            }
+            Self::SetupCannotResume => {
+                "faults during the setup were not tested, because it cannot be repeated once they have \
+                 interrupted it; if it should resume, they have broken a server"
+                    .into()
+            }
+            Self::FailsWithoutFaultsToo => {
+                "a failure was excused: it followed requests to other servers than the clients would choose, and \
+                 the rehearsal fails too"
+                    .into()
+            }
+            Self::ActionIsNotRepeatable(name) => format!(
+                "a failure was excused: it followed a repetition of the action `{name}`, which cannot be repeated \
+                 without faults either"
+            ),
+            Self::ChecksRanTooEarly => {
+                "a failure was excused: the final checks ran before the system had recovered, and were repeated \
+                 later; `recovery` gives it more time"
+                    .into()
+            }
+            Self::OnlyRestartCures(servers) => restart_warning(&servers.join(", ")),
+        }
+    }
+}
+
+/// Returns the warning about a live server that the simulated operator had to restart.
+pub(crate) fn restart_warning(server: &str) -> String {
+    format!(
+        "{server} stayed up after a disk error, but worked again only after the simulated operator's restart; to \
+         fail on this, turn the `operator` off"
+    )
+}
+
+/// Returns whether a server that refuses work could cause this failure: something is stuck, or a client has given up.
+pub(crate) fn may_be_refusal(failure: &Failure, run: &RunResult) -> bool {
+    use FailureSignature::{Check, Exit, Test, Unexplained};
+    let suspicions = &run.examination.suspicions;
+    match &failure.identity {
+        _ if matches!(failure.verdict, Verdict::Liveness | Verdict::Undecided) => true,
+        Exit { role, .. } | Test { role, .. } | Unexplained { role } => suspicions.clients.contains(role),
+        // Such a story gives up with a claim, or with an `unwrap` of its final read.
+        Check { violation, .. } => {
+            suspicions.has_own_ending
+                && matches!(violation.kind(), ViolationKind::Panic | ViolationKind::Claim)
+        }
+        _ => false,
+    }
+}
+
+/// Returns the failures that say something about the system. The others only say that the run has tested too little
+/// or has reached a limit, which a later execution can make up for.
+pub(crate) fn evidence_of(run: &RunResult) -> impl Iterator<Item = &Failure> {
+    let is_suspicious = run.gaps.iter().any(|gap| gap.weight() == Severity::Suspicious);
+    let is_evidence = move |failure: &&Failure| {
+        failure.verdict != Verdict::Undecided || failure.is_of_system() || is_suspicious
+    };
+    run.failures.iter().filter(is_evidence)
+}
+
+/// Returns the result of a seed after the execution `later`. It describes the execution that has the worst failure.
+pub(crate) fn merge(earlier: RunResult, later: RunResult, excuses: &[Excuse]) -> RunResult {
+    let recurs =
+        |failure: &Failure| later.failures.iter().any(|own| own.identity.key() == failure.identity.key());
+    // An excuse of the setup is printed in any case, because the faults during the setup are then untested.
+    let is_of_setup =
+        |excuse: &&Excuse| matches!(excuse, Excuse::SetupIsNotRepeatable | Excuse::SetupCannotResume);
+    let mut warnings: Vec<_> = excuses.iter().filter(is_of_setup).map(Excuse::warning).collect();
+    let mut failures = later.failures.clone();
+    for failure in evidence_of(&earlier).filter(|failure| !recurs(failure)) {
+        match excuses.iter().find(|excuse| excuse.covers(failure, &earlier)) {
+            Some(excuse) => warnings.push(excuse.warning()),
+            None => failures.push(failure.clone()),
+        }
+    }
+    failures.sort_by_cached_key(|failure| (later.rules.knows(failure), Reverse(failure.verdict)));
+
+    let shows_later = failures.first().is_none_or(recurs);
+    let (mut merged, other) = if shows_later { (later, earlier) } else { (earlier, later) };
+    merged.verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(merged.verdict);
+    merged.failures = failures;
+    merged.costs.add(&other.costs);
+    merged.tested.keep_exits_of(&other.tested);
+    let kept = &mut merged.examination.suspicions.warnings;
+    kept.extend(other.examination.suspicions.warnings.into_iter().chain(warnings));
+    merged.tested.notes.extend(kept.iter().map(|warning| (warning.clone(), 1)));
+    merged
+}
