@@ -27,6 +27,13 @@ fn with_failed_sync(model: Option<FileSystem>, program: fn() -> io::Result<()>) 
     .unwrap();
 }
 
+#[repr(align(512))]
+struct Sector([u8; 512]);
+
+fn open_direct(path: &str) -> io::Result<File> {
+    File::options().read(true).write(true).custom_flags(libc::O_DIRECT).open(path)
+}
+
 fn overwrite() -> io::Result<File> {
     let file = File::options().write(true).open("f")?;
     file.write_all_at(b"new", 0)?;
@@ -49,12 +56,10 @@ fn eviction_brings_back_the_old_data() {
 
 #[test]
 fn a_direct_read_returns_the_old_data() {
-    #[repr(align(512))]
-    struct Sector([u8; 512]);
     with_failed_sync(None, || {
         overwrite()?;
         let mut sector = Sector([0; 512]);
-        let count = File::options().read(true).custom_flags(libc::O_DIRECT).open("f")?.read(&mut sector.0)?;
+        let count = open_direct("f")?.read(&mut sector.0)?;
         assert_eq!(&sector.0[..count], b"old");
         Ok(())
     });
@@ -114,4 +119,39 @@ fn a_failure_that_no_call_has_reported_reaches_a_later_description() {
         assert!(File::open("f")?.sync_all().is_err());
         File::open("f")?.sync_all()
     });
+}
+
+#[test]
+fn a_failed_sync_does_not_drop_a_direct_write() {
+    with_failed_sync(None, || {
+        let (file, mut sector) = (open_direct("f")?, Sector([7; 512]));
+        file.write_all_at(&sector.0, 0)?;
+        assert!(file.sync_data().is_err());
+        file.read_exact_at(&mut sector.0, 0)?;
+        assert_eq!(sector.0, [7; 512]);
+        Ok(())
+    });
+}
+
+/// A sync of another file flushes the drive's cache, and the journal's commit adds the new blocks.
+#[test]
+fn direct_writes_become_durable_without_their_own_sync() {
+    run(1, |world| async move {
+        let options = Options::new().file("f", "x".repeat(4096)).file("new", "").file("other", "");
+        let node = world.process_with("node", options, || {
+            open_direct("f")?.write_all_at(&Sector([7; 512]).0, 0)?;
+            open_direct("new")?.write_all_at(&Sector([7; 512]).0, 0)?;
+            std::thread::sleep(SECOND);
+            File::open("other")?.sync_data()
+        });
+        for (wait, expected) in
+            [(SECOND / 2, [false, false]), (SECOND, [true, false]), (5 * SECOND, [true, true])]
+        {
+            time::sleep(wait).await;
+            let is_durable =
+                |path| world.disk(node, |disk| disk.platter_content(path)).unwrap().first() == Some(&7);
+            assert_eq!(["f", "new"].map(is_durable), expected);
+        }
+    })
+    .unwrap();
 }

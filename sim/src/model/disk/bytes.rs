@@ -173,6 +173,9 @@ impl Disk {
             return Err(error.into());
         }
         self.write_pages(ino, part, offset, draw)?;
+        if is_direct {
+            self.after_direct_write(ino, offset..end);
+        }
         if fails {
             self.swap_error(handle, true);
         }

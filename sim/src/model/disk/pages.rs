@@ -22,6 +22,9 @@ pub(super) struct Pages {
     /// The blocks that an fsync must write, because the cache and the platter may differ. A dirty block that
     /// is not in the cache is a hole made by `set_len`.
     pub(super) dirty: BTreeSet<u64>,
+    /// The blocks that were last written with `O_DIRECT`, each with the number of that operation. While such a block is
+    /// dirty it stands for one in the drive's cache, so a failed sync does not drop it.
+    pub(super) in_drive: BTreeMap<u64, u64>,
     pub(super) platter: Blocks,
     pub(super) platter_len: u64,
     /// The minimum length since the last sync. The platter must first be truncated to it.
@@ -39,6 +42,7 @@ impl Pages {
             len: 0,
             cache: Blocks::new(),
             dirty: BTreeSet::new(),
+            in_drive: BTreeMap::new(),
             platter: Blocks::new(),
             platter_len: 0,
             floor: 0,
@@ -143,6 +147,7 @@ impl Pages {
                 self.history.before_write(index, block, within);
             }
             overwrite(block, within, now);
+            self.in_drive.remove(&index);
             at += now.len() as u64;
             rest = later;
         }

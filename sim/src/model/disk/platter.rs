@@ -181,7 +181,7 @@ impl Pages {
     /// Fails the sync of a range, with the effect of [`fail_sync`](Pages::fail_sync).
     pub(super) fn fail_range(&mut self, range: &Range<u64>) -> bool {
         let mut dropped = self.dirty_within(range);
-        dropped.retain(|index| self.cache.contains_key(index));
+        dropped.retain(|index| self.cache.contains_key(index) && !self.in_drive.contains_key(index));
         for &index in &dropped {
             self.dirty.remove(&index);
             self.history.forget_versions(index);
@@ -194,7 +194,8 @@ impl Pages {
     /// Holes stay dirty, because they are metadata. Returns whether there was data to write.
     pub(super) fn fail_sync(&mut self, id: u64) -> bool {
         let Some(at) = self.syncs.iter().position(|sync| sync.id == id) else { return false };
-        let failed = self.syncs.remove(at);
+        let mut failed = self.syncs.remove(at);
+        failed.blocks.retain(|(index, _)| !self.in_drive.contains_key(index));
         let had_data = failed.blocks.iter().any(|(_, block)| block.is_some());
         self.history.synced(failed.writes, self.floor);
         for (index, block) in failed.blocks {
@@ -263,6 +264,7 @@ impl Pages {
         cut(&mut self.platter, self.size, self.platter_len);
         self.cache.clear();
         self.dirty.clear();
+        self.in_drive.clear();
         self.history = History::default();
         self.len = self.platter_len;
         self.floor = self.len;

@@ -34,7 +34,7 @@ pub(super) struct Allocation {
 
 impl Pages {
     /// Returns the indices of the blocks that a range of bytes touches.
-    fn blocks_of(&self, bytes: &Range<u64>) -> Range<u64> {
+    pub(super) fn blocks_of(&self, bytes: &Range<u64>) -> Range<u64> {
         if bytes.is_empty() { 0..0 } else { bytes.start / self.size..bytes.end.div_ceil(self.size) }
     }
 

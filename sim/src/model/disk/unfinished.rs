@@ -199,7 +199,11 @@ impl Disk {
             if self.ext4.is_some() {
                 self.catch_up(due);
             }
+            let syncs = operation.request.syncs();
             let result = self.carry_out(operation, draw);
+            if syncs && result.is_ok() {
+                self.flush_drive(id);
+            }
             if self.unfinished.forgotten.remove(&id) {
                 self.drop_result(result);
             } else {

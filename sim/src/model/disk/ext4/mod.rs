@@ -5,12 +5,13 @@
 //! order. *Position* `n` is the point just before entry `n`. Periodic commits and write-backs need
 //! no timers or random decisions: before each access, the disk performs those that have become due.
 
+mod direct;
 mod inode_change;
 mod recovery;
 
 pub(super) use inode_change::InodeChange;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 
@@ -36,6 +37,8 @@ const RETAINED_BLOCKS_MAX: usize = 1 << 14;
 pub(super) struct Ext4 {
     /// The files that have changed since they were last written back.
     files: BTreeMap<Ino, ChangedFile>,
+    /// The files whose direct overwrites may be only in the drive's cache.
+    unflushed: BTreeSet<Ino>,
     /// No file is due for write-back before this time.
     next_write_back: Option<u64>,
     /// The number of dirty blocks kept in memory for uncommitted journal entries. This may be too
