@@ -1,5 +1,5 @@
 //! Describes which operations work through which servers and clients. A *rehearsal*, a run without faults, measures
-//! that as the *baseline*, and `run/passes.rs` compares a seed with it. Used throughout the harness.
+//! that as the *baseline*, and `run/passes/mod.rs` compares a seed with it. Used throughout the harness.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -133,7 +133,7 @@ fn share_of(measurements: &[Measurement], capability: &Capability) -> Option<Wor
     measurements.iter().find(|found| found.capability == *capability).map(|found| found.share)
 }
 
-/// What an execution tells `run/passes.rs`, besides its verdict.
+/// What an execution tells `run/passes/mod.rs`, besides its verdict.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Examination {

@@ -91,7 +91,7 @@ pub struct RunRequest {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
-    /// The kind of execution. With the default, a worker makes all that the seed needs: see `run/passes.rs`.
+    /// The kind of execution. With the default, a worker makes all that the seed needs: see `run/passes/mod.rs`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pass: RunPass,
     /// When the simulated operator restarts a server that still runs after a disk error.

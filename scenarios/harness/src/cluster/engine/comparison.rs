@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! first pass:   each class again ── no error ──► done
-//!                     └─► samples, which `run/passes.rs` compares with those of a rehearsal
+//!                     └─► samples, which `run/passes/mod.rs` compares with those of a rehearsal
 //! second pass:  samples until the deadline ── one is no worse ──► done
 //!                     └─► a large sample decides
 //! ```

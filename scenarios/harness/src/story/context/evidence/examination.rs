@@ -12,7 +12,7 @@ impl RunEvidence {
         RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.examination.rehearsal)
     }
 
-    /// Returns what `run/passes.rs` has to decide. Release the borrow before any other call.
+    /// Returns what `run/passes/mod.rs` has to decide. Release the borrow before any other call.
     pub(crate) fn suspicions(&self) -> RefMut<'_, Suspicions> {
         RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.examination.suspicions)
     }
