@@ -233,7 +233,7 @@ pub(crate) fn abort_node() -> ! {
 /// The way in which a node stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StopKind {
-    /// The process dies. What it wrote remains in the host's page cache, and the host resets its connections.
+    /// The process dies. What it wrote remains in the host's page cache, and the host closes its connections.
     Crash,
     /// The process ends by itself, and has closed its connections. Otherwise like a crash.
     Exit,

@@ -56,11 +56,12 @@ impl World {
     /// get `ConnectionReset`. Returns their number.
     pub fn reset_connections(self, node: NodeId) -> usize {
         with_world(|world| {
-            let open = world
-                .net
-                .streams
-                .endpoints
-                .indices(|it| it.ends.node == node && it.ends.peer != node && it.connection.is_open());
+            let open = world.net.streams.endpoints.indices(|it| {
+                it.ends.node == node
+                    && it.ends.peer != node
+                    && it.connection.is_open()
+                    && !it.connection.has_ended()
+            });
             world.log_fault("connection reset", node, None);
             for &index in &open {
                 if let Some(endpoint) = world.net.streams.endpoints.get(index) {

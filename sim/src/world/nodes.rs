@@ -173,7 +173,7 @@ impl World {
     }
 
     /// Kills the process of a node. Its writes remain in the host's page cache and are available after a
-    /// restart. Its connections are reset.
+    /// restart. As on Linux, its connections are closed, and those with unread data are reset.
     pub fn crash(self, node: NodeId) {
         lifecycle::stop(node, StopKind::Crash);
     }

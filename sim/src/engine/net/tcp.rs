@@ -9,13 +9,11 @@ use crate::engine::lifecycle::StopKind;
 use crate::engine::trace::code;
 use crate::engine::{CONTEXT, WorldState};
 use crate::model::network::tcp::{
-    ACK, Connection, Endpoint, Ends, FIN, HEADER, Header, Key, RST, SYN, Settings, TimeWait,
+    ACK, Connection, Endpoint, Ends, FIN, HEADER, Header, HeldAddress, Key, RST, Response, SYN, Settings,
+    Stamp,
 };
 use crate::model::network::{self, Binding, BindingKey, Content, Protocol, Role, Route};
 use crate::model::timers::{Kind, Planned};
-
-/// For how long a connection that this side has closed keeps its port, in nanoseconds.
-const TIME_WAIT: u64 = 60_000_000_000;
 
 /// What an endpoint has its local port from.
 pub(crate) enum Opener {
@@ -24,6 +22,13 @@ pub(crate) enum Opener {
     Ephemeral(BindingKey),
     /// The socket of a process.
     Socket,
+}
+
+fn held_by(endpoint: &Endpoint) -> Option<HeldAddress> {
+    endpoint
+        .connection
+        .settings()
+        .map(|settings| HeldAddress { local: endpoint.local, reuse: settings.reuse })
 }
 
 impl WorldState {
@@ -94,32 +99,23 @@ impl WorldState {
     /// Returns whether a connection of a process keeps a new socket from a port, or one in TIME-WAIT does.
     pub(crate) fn has_connection_at(&self, node: NodeId, port: u16, new: &Binding) -> bool {
         let streams = &self.net.streams;
-        let excludes = |owner: NodeId, local: SocketAddr, reuse| {
+        let excludes = |HeldAddress { local, reuse }| {
             let held = Binding { reuse, ..Binding::exclusive(local.ip(), Role::Reserved) };
-            owner == node && local.port() == port && held.excludes(new)
+            local.port() == port && held.excludes(new)
         };
-        let is_live = |it: &Endpoint| {
-            let Endpoint { connection, observed, .. } = it;
-            let is_closed = connection.sending.is_finished() && connection.receiving.is_at_end();
-            connection.broken().is_none()
-                && (!is_closed || observed.as_ref().is_some_and(|it| it.closed_first))
+        let is_live = |connection: &Connection| {
+            let is_in_time_wait = connection.remains(self.now).is_some_and(|it| !it.has_expired(self.now));
+            connection.broken().is_none() && (!connection.has_ended() || is_in_time_wait)
         };
         let holds = |it: &Endpoint| {
-            is_live(it)
-                && it
-                    .connection
-                    .settings()
-                    .is_some_and(|settings| excludes(it.ends.node, it.local, settings.reuse))
+            it.ends.node == node && is_live(&it.connection) && held_by(it).is_some_and(excludes)
         };
-        !streams.endpoints.indices(holds).is_empty()
-            || streams
-                .time_wait
-                .iter()
-                .any(|(&(owner, local), it)| it.until > self.now && excludes(owner, local, it.reuse))
+        !streams.endpoints.indices(holds).is_empty() || streams.time_waits.holds(node, self.now, excludes)
     }
 
-    /// Begins a connection with a four-tuple that is not in use.
+    /// Begins a connection with a four-tuple that is not in use. It may be in TIME-WAIT, as with `tcp_tw_reuse`.
     pub(crate) fn send_syn(&mut self, ends: Ends, opener: Opener, settings: Option<Settings>) -> Key {
+        self.net.streams.time_waits.remove(ends);
         let syn = self.net.streams.first_number();
         self.add_endpoint(Connection::connect(syn, self.now), ends, opener, settings)
     }
@@ -161,22 +157,34 @@ impl WorldState {
                 self.reject(ends, &header, payload.len());
             }
             self.settle(index);
-        } else if header.flags == SYN {
+            return None;
+        }
+        match self.net.streams.time_waits.receive(ends, &header, (payload.len() - HEADER) as u64, self.now) {
+            Response::Ignore => {}
+            Response::Send(answer) => self.send_without_data(ends, &answer),
+            Response::NoConnection => return self.accept_stranger(ends, &header, payload),
+        }
+        None
+    }
+
+    /// Handles a segment that belongs to no connection. Returns the reason if it is dropped.
+    fn accept_stranger(&mut self, ends: Ends, header: &Header, payload: &[u8]) -> Option<Loss> {
+        if header.flags == SYN {
             match self.listener_for(ends) {
                 None => {
                     self.miss_port(ends.peer, ends.node, ends.port);
-                    self.reject(ends, &header, payload.len());
+                    self.reject(ends, header, payload.len());
                 }
                 Some(index) if self.take_backlog(index) => {
                     let syn = self.net.streams.first_number();
-                    let connection = Connection::answer(syn, &header, self.now);
+                    let connection = Connection::answer(syn, header, self.now);
                     let settings = self.net.streams.listeners.peek(index).and_then(|it| it.settings);
                     self.add_endpoint(connection, ends, Opener::Listener(index), settings);
                 }
                 Some(_) => return Some(Loss::BacklogFull),
             }
         } else if !header.has(RST) {
-            self.reject(ends, &header, payload.len());
+            self.reject(ends, header, payload.len());
         }
         None
     }
@@ -198,15 +206,21 @@ impl WorldState {
 
     /// Answers a segment that belongs to no connection with RST.
     fn reject(&mut self, ends: Ends, header: &Header, size: usize) {
-        let Ends { node, port: source, peer, peer_port: target, route } = ends;
+        let Ends { port: source, peer_port: target, .. } = ends;
         let length = (size - HEADER) as u64 + u64::from(header.has(SYN)) + u64::from(header.has(FIN));
         let seq = if header.has(ACK) { header.ack } else { 0 };
         let ack = header.seq + length;
-        let answer = Header { source, target, flags: RST | ACK, window: 0, seq, ack };
+        self.send_without_data(
+            ends,
+            &Header { source, target, flags: RST | ACK, seq, ack, ..Header::default() },
+        );
+    }
+
+    fn send_without_data(&mut self, ends: Ends, header: &Header) {
         let mut payload = self.net.messages.buffer();
-        answer.encode(&mut payload, []);
-        let label = self.net.label(answer.kind(0), false);
-        self.transmit(node, peer, label, Content::Segment(route), payload);
+        header.encode(&mut payload, []);
+        let label = self.net.label(header.kind(0), false);
+        self.transmit(ends.node, ends.peer, label, Content::Segment(ends.route), payload);
     }
 
     /// Updates an endpoint after any change: sends its segments, wakes waiting tasks, sets its timer, and
@@ -227,6 +241,8 @@ impl WorldState {
                 window: connection.receiving.advertise(),
                 seq: outgoing.seq,
                 ack: connection.receiving.next(),
+                stamp: Stamp::at(now),
+                echo: connection.take_echo(),
             };
             header.encode(&mut payload, connection.sending.bytes(outgoing.bytes));
             let Ends { node, peer, route, .. } = endpoint.ends;
@@ -262,12 +278,8 @@ impl WorldState {
         if let Some(binding) = endpoint.binding.take() {
             self.net.bindings.remove(binding);
         }
-        if let (Some(observed), Some(settings)) = (&endpoint.observed, endpoint.connection.settings())
-            && observed.closed_first
-            && endpoint.connection.broken().is_none()
-        {
-            let time_wait = TimeWait { until: self.now + TIME_WAIT, reuse: settings.reuse };
-            self.net.streams.time_wait.insert((ends.node, endpoint.local), time_wait);
+        if let Some(remains) = endpoint.connection.remains(self.now) {
+            self.net.streams.time_waits.insert(ends, remains, held_by(endpoint), self.now);
         }
         self.log_closing(index, ends);
         self.nudge(ends);
@@ -358,8 +370,8 @@ impl WorldState {
         }
     }
 
-    /// Ends the streams of a node that stops. After a process crash the host resets the connections, except
-    /// those that the process had closed, which the host finishes. After a power loss nothing is sent.
+    /// Ends the streams of a node that stops. After a process crash the host closes them, as the process would have.
+    /// After a power loss nothing is sent.
     pub(crate) fn close_streams(&mut self, node: NodeId, death: StopKind) {
         for index in self.net.streams.listeners.indices(|listening| listening.node == node) {
             self.close_listener(index, death != StopKind::PowerLoss);
@@ -367,12 +379,24 @@ impl WorldState {
         let crash = death != StopKind::PowerLoss;
         let mine = |it: &Endpoint| it.ends.node == node && !(crash && it.connection.is_abandoned());
         for index in self.net.streams.endpoints.indices(mine) {
-            self.end_stream(index, crash);
+            if crash { self.close_for_dead_process(index) } else { self.remove_endpoint(index) }
         }
         if !crash {
-            self.net.streams.time_wait.retain(|(owner, _), _| *owner != node);
+            self.net.streams.time_waits.remove_node(node);
             self.net.streams.neighbours.retain(|(owner, _)| *owner != node);
         }
+    }
+
+    fn close_for_dead_process(&mut self, index: u32) {
+        // Handles can outlive their node. Their calls must fail, and their waiting tasks must notice.
+        self.net.streams.endpoints.revoke_keys(index);
+        let Some(endpoint) = self.net.streams.endpoints.get(index) else { return };
+        endpoint.readers.drain_into(&mut self.wakers);
+        endpoint.writers.drain_into(&mut self.wakers);
+        // The entry in the queue of timers was such a key too.
+        endpoint.queued = None;
+        endpoint.handles = 1;
+        self.release_stream(index);
     }
 
     /// Removes an endpoint immediately. If `reset_peer` is set, the peer receives RST.

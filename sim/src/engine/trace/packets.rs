@@ -121,7 +121,8 @@ mod tests {
     #[test]
     fn a_long_segment_becomes_packets_with_valid_headers() {
         let ends = Ends { from: "10.0.0.2:1".parse().unwrap(), to: "10.0.0.3:2".parse().unwrap() };
-        let header = tcp::Header { source: 1, target: 2, flags: tcp::ACK, window: 1, seq: 1 << 40, ack: 0 };
+        let header =
+            tcp::Header { source: 1, target: 2, flags: tcp::ACK, seq: 1 << 40, ..Default::default() };
         let packets = ends.tcp(header, &vec![7; MAX_DATA + 1]);
         assert_eq!(Vec::from_iter(packets.iter().map(Vec::len)), [40 + MAX_DATA, 41]);
         assert_eq!(packets[1][24..28], (MAX_DATA as u32).to_be_bytes());

@@ -4,6 +4,7 @@ mod endings;
 mod local;
 mod names;
 mod options;
+mod peers;
 pub(crate) mod socket;
 mod tcp;
 mod udp;

@@ -110,7 +110,7 @@ fn closing_with_unread_data_resets_the_connection() {
 }
 
 #[test]
-fn crash_resets_connections() {
+fn crash_closes_connections_and_resets_those_that_were_not_accepted() {
     run(9, calm(), |world| async move {
         let node = world.node("b", || async {
             let listener = TcpListener::bind("0.0.0.0:7").await?;
@@ -125,13 +125,88 @@ fn crash_resets_connections() {
         sleep(SECOND).await;
         world.crash(node);
         let start = world.now();
-        assert_eq!(near.read(&mut [0]).await.expect_err("reset").kind(), ErrorKind::ConnectionReset);
+        assert_eq!(read_all(&mut near).await, (vec![], None));
         assert_eq!(world.now() - start, ms(10));
         let (mut waiting, _) = waiting.into_split();
         assert_eq!(read_all(&mut waiting).await.1, Some(ErrorKind::ConnectionReset));
-        assert_eq!((sent(world, "tcp fin"), sent(world, "tcp rst")), (0, 2));
+        assert_eq!((sent(world, "tcp fin"), sent(world, "tcp rst")), (1, 1));
         let error = TcpStream::connect("b:7").await.expect_err("the host is up, the process is not");
         assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
+    });
+}
+
+#[test]
+fn host_of_a_crashed_process_repeats_its_data_and_fin_for_a_while() {
+    let read_after = |partition: Duration| {
+        run(9, calm(), |world| async move {
+            let (mut near, mut far, b) = pair(world).await;
+            world.partition(&[HERE], &[b]);
+            far.write_all(b"last words").await.expect("open");
+            world.crash(b);
+            far.write_all(b"more").await.expect_err("the stream belongs to a dead process");
+            drop(far);
+            sleep(partition).await;
+            world.heal();
+            timeout(SECOND * 3600, read_all(&mut near)).await.ok()
+        })
+    };
+    assert_eq!(read_after(SECOND * 50), Some((b"last words".to_vec(), None)));
+    assert_eq!(read_after(SECOND * 103), None, "the connection is half-open");
+}
+
+#[test]
+fn orderly_close_causes_no_reset_when_acknowledgements_overtake_each_other() {
+    for seed in 0..40 {
+        run(seed, Config::default(), |world| async move {
+            let (mut near, mut far, _) = pair(world).await;
+            far.write_all(&pattern(5000)).await.expect("open");
+            drop(far);
+            assert_eq!(read_all(&mut near).await, (pattern(5000), None));
+            sleep(SECOND).await;
+            drop(near);
+            sleep(SECOND).await;
+            assert_eq!(sent(world, "tcp rst"), 0, "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn closed_stream_answers_the_fin_of_its_peer_for_a_minute() {
+    let resets_after = |wait: Duration, fault: fn(World, NodeId)| {
+        run(9, calm(), |world| async move {
+            let (near, far, b) = pair(world).await;
+            drop(far);
+            sleep(wait).await;
+            fault(world, b);
+            drop(near);
+            sleep(SECOND * 10).await;
+            (sent(world, "tcp fin"), sent(world, "tcp rst"))
+        })
+    };
+    assert_eq!(resets_after(SECOND * 59, World::crash), (2, 0));
+    assert_eq!(resets_after(SECOND * 61, |_, _| ()), (2, 1));
+    let reboot = |world: World, b| {
+        world.power_off(b);
+        world.restart(b);
+    };
+    assert_eq!(resets_after(SECOND, reboot), (2, 1));
+    // TIME-WAIT begins with the peer's FIN, and acknowledges it again after the first minute has ended.
+    let lose_acknowledgements = |world: World, b| {
+        world.rule(Rule::new(Fate::Drop).from(b).kind("tcp ack").first(3));
+    };
+    assert_eq!(resets_after(SECOND * 59, lose_acknowledgements), (5, 0));
+}
+
+#[test]
+fn reset_does_not_cut_off_the_data_that_it_overtakes() {
+    run(9, calm(), |world| async move {
+        let (mut near, mut far, b) = pair(world).await;
+        near.write_all(b"ignored").await.expect("open");
+        sleep(SECOND).await;
+        far.write_all(b"answer").await.expect("open");
+        world.link(b, HERE, LinkConfig::with_latency(Latency::Constant(ms(1))));
+        drop(far);
+        assert_eq!(read_all(&mut near).await, (b"answer".to_vec(), Some(ErrorKind::ConnectionReset)));
     });
 }
 

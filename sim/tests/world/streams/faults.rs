@@ -124,8 +124,8 @@ async fn keep_sending(whole: Rc<Vec<u8>>, breaks: Rc<Cell<u32>>) {
     }
 }
 
-/// Creates node `b`. The data it reads must be a prefix of `expected`, and all of it if the end of the stream
-/// is seen. `partly` counts the streams that broke after some data.
+/// Creates node `b`. The data it reads must be a prefix of `expected`. `partly` counts the streams that broke
+/// after some data, or that a crash of the writer has ended early.
 fn reader(world: World, expected: Rc<Vec<u8>>, partly: Rc<Cell<u32>>) -> NodeId {
     world.node("b", move || {
         let (expected, partly) = (expected.clone(), partly.clone());
@@ -137,8 +137,7 @@ fn reader(world: World, expected: Rc<Vec<u8>>, partly: Rc<Cell<u32>>) -> NodeId 
                 drop(task::spawn(async move {
                     let (got, error) = read_all(&mut stream).await;
                     assert!(expected.starts_with(&got), "{} bytes are wrong", got.len());
-                    if error.is_none() {
-                        assert_eq!(got.len(), expected.len(), "the end came too early");
+                    if error.is_none() && got.len() == expected.len() {
                         // The writer may have ended.
                         let _ = stream.write_all(&[1]).await;
                     } else if !got.is_empty() {

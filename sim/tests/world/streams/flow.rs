@@ -129,6 +129,26 @@ fn congestion_control_adapts_to_the_bandwidth() {
 }
 
 #[test]
+fn timeout_adapts_when_the_link_becomes_slow() {
+    for delay in [100, 200, 400, 800].map(ms) {
+        run(21, calm(), |world| async move {
+            let (mut near, mut far, _) = pair(world).await;
+            near.set_nodelay(true).expect("open");
+            sleep(SECOND).await;
+            world.links(LinkConfig::with_latency(Latency::Uniform(delay, delay + ms(10))));
+            let start = world.now();
+            let writing = task::spawn(async move { near.write_all(&pattern(1_000_000)).await });
+            assert!(read_all(&mut far).await == (pattern(1_000_000), None));
+            writing.await.expect("runs").expect("written");
+            // The buffers of native nodes allow 64 KiB in a round trip.
+            let round_trips = (world.now() - start).div_duration_f64(2 * delay);
+            assert!(round_trips < 22.0, "{round_trips} round trips of {delay:?} each way");
+            assert!(sent(world, "tcp data") < 730, "{} segments", sent(world, "tcp data"));
+        });
+    }
+}
+
+#[test]
 fn small_writes_are_combined_unless_nodelay_is_set() {
     let segments = |nodelay| {
         run(21, calm(), |world| async move {

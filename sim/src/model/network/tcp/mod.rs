@@ -7,13 +7,15 @@ mod segment;
 mod sending;
 mod settings;
 mod table;
+mod time_wait;
 
 use std::io;
 
 pub(crate) use connection::Connection;
-pub(crate) use segment::{ACK, FIN, HEADER, Header, RST, SYN};
+pub(crate) use segment::{ACK, FIN, HEADER, Header, RST, SYN, Stamp};
 pub(crate) use settings::{Keepalive, Settings};
-pub(crate) use table::{Endpoint, Ends, Key, Listening, Streams, TimeWait};
+pub(crate) use table::{Endpoint, Ends, Key, Listening, Streams};
+pub(crate) use time_wait::{HeldAddress, Response};
 
 /// The reason why a connection is broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

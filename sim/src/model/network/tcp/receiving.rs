@@ -49,13 +49,19 @@ impl Receiving {
         (self.start..=self.advertised.max(self.next + self.capacity) + 1).contains(&seq)
     }
 
+    /// Returns whether a reset with this sequence number ends the connection: it must follow all that has arrived
+    /// (RFC 5961 §3.2). Linux also accepts the number of the FIN.
+    pub(crate) fn is_reset_by(&self, seq: u64) -> bool {
+        seq == self.next || self.is_at_end() && seq + 1 == self.next
+    }
+
     /// Returns whether all data and the FIN have arrived.
     pub(crate) fn is_at_end(&self) -> bool {
         self.fin.is_some_and(|fin| self.next > fin)
     }
 
     pub(crate) fn has_unread(&self) -> bool {
-        !self.ready.is_empty() || !self.early.is_empty()
+        !self.ready.is_empty()
     }
 
     pub(crate) fn available(&self) -> usize {

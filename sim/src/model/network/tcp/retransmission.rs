@@ -1,10 +1,11 @@
-//! The retransmission timer of a connection (RFC 6298, RFC 1122).
+//! The retransmission timer of a connection (RFC 6298, RFC 1122), with the lower bound of Linux.
 
 use super::SECOND;
 
 /// The retransmission timeout before the first round trip is measured.
 pub(crate) const INITIAL: u64 = SECOND;
-const SHORTEST: u64 = SECOND / 5;
+/// The least time by which the timeout exceeds the round trip (`TCP_RTO_MIN`).
+const MIN_MARGIN: u64 = SECOND / 5;
 const LONGEST: u64 = 60 * SECOND;
 /// The time without progress after which a connection without options breaks.
 const USER_TIMEOUT: u64 = 120 * SECOND;
@@ -19,8 +20,10 @@ pub(crate) struct RetransmissionTimer {
     started: Option<u64>,
     /// The time of the last progress.
     progress: u64,
-    /// A sequence number whose round trip is being measured, and the time at which it was sent.
-    timed: Option<(u64, u64)>,
+    /// The time by which the timeout exceeds the smoothed round trip.
+    margin: u64,
+    /// When the margin last changed.
+    margin_changed: u64,
     /// The time without progress after which the connection breaks.
     pub(super) limit: u64,
 }
@@ -32,30 +35,37 @@ impl RetransmissionTimer {
             backoff: 0,
             started: None,
             progress: 0,
-            timed: None,
+            margin: MIN_MARGIN,
+            margin_changed: 0,
             limit: USER_TIMEOUT,
         }
     }
 
     /// Updates the interval with a measured round trip.
-    pub(crate) fn measure(&mut self, trip: u64) {
-        self.measured = Some(match self.measured {
+    pub(crate) fn measure(&mut self, trip: u64, now: u64) {
+        let (smooth, deviation) = match self.measured {
             None => (trip, trip / 2),
             Some((smooth, deviation)) => {
                 ((7 * smooth + trip) / 8, (3 * deviation + smooth.abs_diff(trip)) / 4)
             }
-        });
+        };
+        self.measured = Some((smooth, deviation));
+        // Each acknowledgement is a sample, so one burst of them takes the deviation close to zero. As on Linux, the
+        // margin therefore rises at once, but falls only once in a round trip.
+        let wanted = (4 * deviation).max(MIN_MARGIN);
+        if wanted >= self.margin {
+            self.margin = wanted;
+            self.margin_changed = now;
+        } else if now > self.margin_changed + smooth {
+            self.margin -= (self.margin - wanted) / 4;
+            self.margin_changed = now;
+        }
     }
 
     pub(crate) fn interval(&self) -> u64 {
-        let base = self.measured.map_or(INITIAL, |(smooth, deviation)| smooth + 4 * deviation);
+        let base = self.measured.map_or(INITIAL, |(smooth, _)| smooth + self.margin);
         // From any base, ten doublings exceed the longest interval.
-        (base.max(SHORTEST) << self.backoff.min(10)).min(LONGEST)
-    }
-
-    /// Measures the round trip of the sequence number `seq`, unless another measurement is under way.
-    pub(crate) fn time(&mut self, seq: u64, now: u64) {
-        self.timed.get_or_insert((seq, now));
+        (base << self.backoff.min(10)).min(LONGEST)
     }
 
     /// Starts the timer unless it is running.
@@ -78,11 +88,8 @@ impl RetransmissionTimer {
         self.progress = now;
     }
 
-    /// Records that everything below `ack` has arrived. `more` says whether further data is unacknowledged.
-    pub(crate) fn acknowledged(&mut self, ack: u64, more: bool, now: u64) {
-        if let Some((_, sent)) = self.timed.take_if(|(seq, _)| *seq < ack) {
-            self.measure(now - sent);
-        }
+    /// Records progress. `more` says whether further data is unacknowledged.
+    pub(crate) fn acknowledged(&mut self, more: bool, now: u64) {
         self.backoff = 0;
         self.progress = now;
         self.started = more.then_some(now);
@@ -98,9 +105,6 @@ impl RetransmissionTimer {
     pub(crate) fn expire(&mut self, now: u64) -> bool {
         self.backoff += 1;
         self.started = Some(now);
-        // Karn's algorithm: do not time a retransmitted segment, since the acknowledgement could be for
-        // either copy.
-        self.timed = None;
         now < self.progress + self.limit
     }
 }
@@ -112,7 +116,7 @@ mod tests {
     #[test]
     fn intervals_double_up_to_a_minute_and_the_connection_breaks_after_two() {
         let mut timer = RetransmissionTimer::new();
-        timer.measure(SECOND / 100);
+        timer.measure(0, 0);
         timer.start(0);
         let mut tries = Vec::new();
         let end = loop {
@@ -130,15 +134,15 @@ mod tests {
     fn interval_follows_round_trips_and_progress_resets_the_doubling() {
         let mut timer = RetransmissionTimer::new();
         assert_eq!(timer.interval(), INITIAL);
-        for _ in 0..100 {
-            timer.measure(SECOND / 2);
+        for round in 0..100 {
+            timer.measure(SECOND / 2, round * SECOND);
         }
-        assert_eq!(timer.interval() / 10_000_000, 50);
+        assert_eq!(timer.interval() / 10_000_000, 70);
         timer.start(0);
         assert!(timer.expire(SECOND) && timer.interval() >= SECOND);
-        timer.acknowledged(1, true, SECOND);
-        assert_eq!(timer.deadline().expect("more is in flight") / 10_000_000, 150);
-        timer.acknowledged(2, false, SECOND);
+        timer.acknowledged(true, SECOND);
+        assert_eq!(timer.deadline().expect("more is in flight") / 10_000_000, 170);
+        timer.acknowledged(false, SECOND);
         assert_eq!(timer.deadline(), None);
     }
 }

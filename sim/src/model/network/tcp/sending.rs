@@ -4,10 +4,20 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::retransmission::RetransmissionTimer;
-use super::{BUFFER, SEGMENT};
+use super::{BUFFER, SEGMENT, Stamp};
 
 /// The initial congestion window (RFC 6928).
 const INITIAL_WINDOW: u64 = 10 * SEGMENT;
+
+/// The state before a timeout, which is restored if the data turns out to be late and not lost (RFC 3522, RFC 4015).
+#[derive(Debug)]
+struct BeforeTimeout {
+    /// The time of the first retransmission.
+    at: u64,
+    acknowledged: u64,
+    congestion: u64,
+    threshold: u64,
+}
 
 #[derive(Debug)]
 pub(crate) struct Sending {
@@ -24,6 +34,9 @@ pub(crate) struct Sending {
     fin: Option<u64>,
     pub(crate) congestion: u64,
     pub(crate) threshold: u64,
+    /// The most data that was in flight since the last timeout. A window that is not used does not grow.
+    most_in_flight: u64,
+    before_timeout: Option<BeforeTimeout>,
     /// The number of segments that were sent again, and the time of the last segment.
     pub(crate) retransmitted: u32,
     pub(crate) sent_at: u64,
@@ -60,6 +73,8 @@ impl Sending {
             fin: None,
             congestion: INITIAL_WINDOW,
             threshold: u64::MAX,
+            most_in_flight: 0,
+            before_timeout: None,
             retransmitted: 0,
             sent_at: 0,
             timer: RetransmissionTimer::new(),
@@ -158,16 +173,33 @@ impl Sending {
             }
             return None;
         };
-        if seq >= self.top {
-            self.timer.time(seq, now);
-        } else {
+        if seq < self.top {
             self.retransmitted = self.retransmitted.wrapping_add(1);
         }
+        self.most_in_flight = self.most_in_flight.max(self.next - self.acknowledged);
         self.sent_at = now;
         self.top = self.top.max(self.next);
         self.timer.start(now);
         let to = if fin { from } else { from + length as usize };
         Some(Piece { seq, bytes: from..to, fin })
+    }
+
+    /// Measures a round trip by the timestamp that the peer has echoed with `ack`. This works for retransmitted data
+    /// too, so the timer adapts when the link becomes slower than its interval.
+    pub(crate) fn measure(&mut self, echo: Stamp, ack: u64, now: u64) {
+        let trip = echo.age(now);
+        self.timer.measure(trip, now);
+        if let Some(before) = self.before_timeout.take_if(|before| ack > before.acknowledged)
+            && trip > Stamp::at(before.at).age(now)
+        {
+            // The peer has answered a segment from before the timeout, so the others are probably in flight too.
+            self.congestion = self.congestion.max(before.congestion);
+            self.threshold = before.threshold;
+            self.next = self.top;
+            if self.next > self.acknowledged {
+                self.timer.start(now);
+            }
+        }
     }
 
     /// Records that the peer has received everything below `ack` and has space up to `edge`.
@@ -178,7 +210,7 @@ impl Sending {
                 self.timer.heard(now);
             }
             if self.timer.is_running() && !self.is_stalled() {
-                self.timer.acknowledged(ack, false, now);
+                self.timer.acknowledged(false, now);
             }
         }
         if ack <= self.acknowledged {
@@ -188,12 +220,21 @@ impl Sending {
         self.buffer.drain(..gained.min(self.buffer.len() as u64) as usize);
         self.acknowledged = ack;
         self.next = self.next.max(ack);
-        self.congestion += if self.congestion < self.threshold {
-            gained.min(SEGMENT)
+        self.grow_window(gained);
+        self.timer.acknowledged(self.next > ack, now);
+    }
+
+    /// Grows the congestion window. Like Linux, it counts acknowledged data and not acknowledgements, most of which
+    /// bring nothing new if segments overtake each other.
+    fn grow_window(&mut self, gained: u64) {
+        if self.congestion >= 2 * self.most_in_flight {
+            return;
+        }
+        self.congestion = if self.congestion < self.threshold {
+            (self.congestion + gained).min(self.threshold)
         } else {
-            (SEGMENT * SEGMENT / self.congestion).max(1)
+            self.congestion + (SEGMENT * gained / self.congestion).clamp(1, SEGMENT)
         };
-        self.timer.acknowledged(ack, self.next > ack, now);
     }
 
     /// Starts the timer of a stalled sender, because a probe may have an effect.
@@ -214,8 +255,15 @@ impl Sending {
     /// break.
     pub(crate) fn expire(&mut self, now: u64) -> bool {
         if self.next > self.acknowledged {
-            self.threshold = ((self.top - self.acknowledged) / 2).max(2 * SEGMENT);
+            let Sending { acknowledged, congestion, threshold, .. } = *self;
+            // Further timeouts of the same segment do not lower the threshold again.
+            if self.before_timeout.as_ref().is_none_or(|before| before.acknowledged < acknowledged) {
+                self.before_timeout = Some(BeforeTimeout { at: now, acknowledged, congestion, threshold });
+                // The factor is that of CUBIC, the default of Linux.
+                self.threshold = (congestion * 7 / 10).max(2 * SEGMENT);
+            }
             self.congestion = SEGMENT;
+            self.most_in_flight = 0;
             self.next = self.acknowledged;
         }
         self.timer.expire(now)

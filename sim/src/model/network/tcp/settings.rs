@@ -22,6 +22,8 @@ pub(crate) struct Settings {
     /// `TCP_DEFER_ACCEPT`: for how long a connection without data is hidden from `accept`.
     pub(crate) defer_accept: u64,
     pub(crate) reuse: Reuse,
+    /// Whether closing sends RST, because `SO_LINGER` has a time of zero.
+    pub(crate) aborts: bool,
 }
 
 impl Settings {
@@ -37,6 +39,7 @@ impl Settings {
         syn_retries: 6,
         defer_accept: 0,
         reuse: Reuse::NONE,
+        aborts: false,
     };
 }
 
@@ -50,6 +53,9 @@ pub(crate) struct Keepalive {
 
 /// The time for which Linux retransmits by default (`tcp_retries2`).
 pub(super) const LINUX_TIMEOUT: u64 = 924_600 * (SECOND / 1000);
+
+/// The time for which Linux retransmits once the socket is closed (`tcp_orphan_retries`).
+pub(super) const ORPHAN_TIMEOUT: u64 = 102_200 * (SECOND / 1000);
 
 /// The state of a connection that has options.
 #[derive(Debug)]

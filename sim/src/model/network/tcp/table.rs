@@ -1,6 +1,6 @@
 //! The connection endpoints and listeners of a world.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::hash::{Hash, Hasher};
 use std::net::SocketAddr;
 use std::task::Waker;
@@ -9,8 +9,9 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::Settings;
 use super::connection::Connection;
+use super::time_wait::TimeWaits;
 use crate::NodeId;
-use crate::model::network::{BindingKey, Reuse, Route, Waiters, Watch};
+use crate::model::network::{BindingKey, Route, Waiters, Watch};
 use crate::model::random::StreamId;
 
 /// A slot and its generation, which a handle holds.
@@ -62,8 +63,6 @@ pub(crate) struct Observed {
     pub(crate) awaits_finish: bool,
     /// `TCP_NOTSENT_LOWAT`: from this number of unsent bytes on, the socket is not writable.
     pub(crate) unsent_limit: Option<usize>,
-    /// Whether this side sent the first FIN, and so keeps its port in TIME-WAIT.
-    pub(crate) closed_first: bool,
 }
 
 impl Observed {
@@ -79,12 +78,7 @@ impl Observed {
     pub(crate) fn update(&mut self, connection: &Connection, wakers: &mut Vec<Waker>) {
         let (is_at_end, is_broken) = (connection.receiving.is_at_end(), connection.broken().is_some());
         let is_open = connection.is_open() || self.was_open;
-        // A reset after both directions have ended changes nothing.
-        let was_closed = self.was_at_end && connection.sending.is_finished();
-        if is_open != self.was_open
-            || is_at_end != self.was_at_end
-            || (is_broken != self.was_broken && !was_closed)
-        {
+        if is_open != self.was_open || is_at_end != self.was_at_end || is_broken != self.was_broken {
             wakers.extend(self.watch.as_ref().map(|it| it.change.clone()));
         } else if connection.receiving.next() != self.received {
             wakers.extend(self.watch.as_ref().map(|it| it.input.clone()));
@@ -97,17 +91,9 @@ impl Observed {
             self.awaits_finish = false;
             wakers.extend(self.watch.as_ref().map(|it| it.change.clone()));
         }
-        self.closed_first |= connection.sending.is_closed() && !is_at_end;
         (self.was_open, self.was_at_end, self.was_broken) = (is_open, is_at_end, is_broken);
         self.received = connection.receiving.next();
     }
-}
-
-/// A connection that has ended and still keeps new sockets from its port.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct TimeWait {
-    pub(crate) until: u64,
-    pub(crate) reuse: Reuse,
 }
 
 #[derive(Debug)]
@@ -206,6 +192,13 @@ impl<T> Slots<T> {
         self.slots.get(key.index as usize).is_some_and(|slot| slot.0 == key.generation && slot.1.is_some())
     }
 
+    /// Makes all keys of a value invalid, but keeps the value.
+    pub(crate) fn revoke_keys(&mut self, index: u32) {
+        if let Some(slot) = self.slots.get_mut(index as usize) {
+            slot.0 = slot.0.wrapping_add(1);
+        }
+    }
+
     pub(crate) fn remove(&mut self, index: u32) -> Option<T> {
         let slot = self.slots.get_mut(index as usize)?;
         let value = slot.1.take()?;
@@ -228,8 +221,7 @@ pub(crate) struct Streams {
     pub(crate) ends: FxHashMap<Ends, u32>,
     /// The random stream of each direction between two nodes.
     pub(crate) chance: FxHashMap<(NodeId, NodeId), StreamId>,
-    /// The local addresses that are in TCP's `TIME_WAIT` state. Expired entries may remain.
-    pub(crate) time_wait: BTreeMap<(NodeId, SocketAddr), TimeWait>,
+    pub(crate) time_waits: TimeWaits,
     /// The ARP cache: contains `(node, peer)` if the node has resolved the peer's hardware address.
     pub(crate) neighbours: BTreeSet<(NodeId, NodeId)>,
     /// The number of endpoints created so far.
@@ -243,7 +235,7 @@ impl Streams {
             listeners: Slots::new(),
             ends: FxHashMap::with_hasher(FxBuildHasher),
             chance: FxHashMap::with_hasher(FxBuildHasher),
-            time_wait: BTreeMap::new(),
+            time_waits: TimeWaits::new(),
             neighbours: BTreeSet::new(),
             made: 0,
         }
@@ -278,7 +270,7 @@ impl Streams {
         self.listeners.free.sort_unstable_by(|a, b| b.cmp(a));
         self.ends.clear();
         self.chance.clear();
-        self.time_wait.clear();
+        self.time_waits = TimeWaits::new();
         self.neighbours.clear();
         self.made = 0;
         wakers

@@ -99,6 +99,7 @@ impl Options {
             syn_retries: number(Name::SynRetries) as u32,
             defer_accept: number(Name::DeferAccept) * SECOND,
             reuse: self.reuse(),
+            aborts: self.linger().is_some_and(|time| time.is_zero()),
         }
     }
 }

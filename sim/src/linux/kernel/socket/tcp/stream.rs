@@ -54,7 +54,7 @@ impl Tcp {
         let (connection, is_reported) = (&endpoint.connection, endpoint.is_reported);
         let (sending, is_at_end) = (&connection.sending, connection.receiving.is_at_end());
         let error = match connection.broken() {
-            None if is_at_end && sending.is_finished() => None,
+            None if connection.has_ended() => None,
             None => {
                 let phase = if connection.is_open() { Phase::Open } else { Phase::Connecting };
                 return Status {
@@ -66,8 +66,6 @@ impl Tcp {
             Some(Break::Refused) => Some(libc::ECONNREFUSED),
             Some(Break::Unreachable) => Some(libc::EHOSTUNREACH),
             Some(Break::TimedOut) => Some(libc::ETIMEDOUT),
-            // The model forgets an endpoint whose own FIN is acknowledged, and answers the last FIN with RST.
-            Some(Break::Reset) if is_at_end && sending.is_closed() && sending.queued() == 0 => None,
             Some(Break::Reset) if is_at_end && !sending.is_closed() => Some(libc::EPIPE),
             Some(Break::Reset) => Some(libc::ECONNRESET),
         };

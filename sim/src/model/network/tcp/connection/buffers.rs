@@ -53,8 +53,8 @@ impl Connection {
     pub(super) fn grow_send_buffer(&mut self) {
         let Some(growth) = self.tuned.as_mut().and_then(|it| it.growth.as_mut()) else { return };
         // Estimate Linux's congestion window from the bytes sent: until the first loss, it grows by
-        // every acknowledged byte. The simulated window can be smaller, because it grows more
-        // slowly when one acknowledgement covers several segments.
+        // every acknowledged byte. The simulated window can be smaller, because it stops
+        // growing while the peer's window is the limit.
         let sent = self.sending.top() - self.syn;
         let window = sent.min(self.sending.threshold).max(self.sending.congestion);
         let wanted = (SEND_FACTOR * window).min(SEND_BUFFER_MAX);

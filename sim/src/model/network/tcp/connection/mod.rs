@@ -13,9 +13,10 @@ use std::ops::Range;
 
 use super::Break;
 use super::receiving::Receiving;
-use super::segment::{ACK, FIN, Header, PROBE, RST, SYN};
+use super::segment::{ACK, FIN, Header, PROBE, RST, SYN, Stamp};
 use super::sending::Sending;
-use super::settings::{LINUX_TIMEOUT, Settings, Tuned};
+use super::settings::{LINUX_TIMEOUT, ORPHAN_TIMEOUT, Settings, Tuned};
+use super::time_wait::TimeWait;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -45,6 +46,8 @@ pub(crate) struct Connection {
     pub(crate) received_at: u64,
     /// Whether the peer's FIN came before this side was closed.
     pub(crate) is_closed_passively: bool,
+    /// The timestamp of the segment that the next one answers.
+    echo: Option<Stamp>,
     /// The flags of a segment that must be sent as soon as possible.
     due_flags: u8,
     /// Whether no handle refers to this endpoint any more.
@@ -75,6 +78,7 @@ impl Connection {
             acknowledged_at: now,
             received_at: now,
             is_closed_passively: false,
+            echo: None,
             due_flags: SYN,
             abandoned: false,
             refuses_data: false,
@@ -89,7 +93,7 @@ impl Connection {
 
     /// Creates the endpoint of a passive open, from a SYN.
     pub(crate) fn answer(syn: u64, header: &Header, now: u64) -> Connection {
-        Connection::new(State::Accepting, syn, header.seq + 1, now)
+        Connection { echo: Some(header.stamp), ..Connection::new(State::Accepting, syn, header.seq + 1, now) }
     }
 
     /// Applies the options of a socket. With them the connection has the limits of Linux.
@@ -137,6 +141,24 @@ impl Connection {
         }
     }
 
+    /// Returns whether both directions have ended in order. On Linux the socket is then closed, and neither sends nor
+    /// receives a reset.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.is_open() && self.sending.is_finished() && self.receiving.is_at_end()
+    }
+
+    /// Returns what remains of the connection if its endpoint is removed. Only a side that has sent its FIN before
+    /// it received one leaves something.
+    pub(crate) fn remains(&self, now: u64) -> Option<TimeWait> {
+        let since = if self.has_ended() { self.acknowledged_at } else { now };
+        (self.is_open() && self.sending.is_finished() && !self.is_closed_passively).then(|| TimeWait {
+            since,
+            next: self.receiving.next(),
+            top: self.sending.top(),
+            has_fin: self.receiving.is_at_end(),
+        })
+    }
+
     /// Returns whether the endpoint can be removed.
     pub(crate) fn is_over(&self) -> bool {
         self.abandoned && (self.broken().is_some() || self.sending.is_finished())
@@ -180,29 +202,28 @@ impl Connection {
             State::Accepting | State::Open => {}
         }
         if header.has(RST) {
-            if self.receiving.is_plausible(header.seq) {
-                self.state = State::Broken(Break::Reset);
-            }
+            self.receive_reset(header.seq);
             return true;
         }
         if header.has(SYN) {
             // A retransmitted SYN whose SYN-ACK was lost, or a SYN of another connection, whose sender will
             // notice the mismatch.
             self.due_flags |= if self.state == State::Accepting { SYN } else { ACK };
+            self.echo = (header.seq + 1 == self.receiving.next()).then_some(header.stamp);
             return true;
         }
         if self.state == State::Accepting {
             if header.ack != self.syn + 1 {
                 return false;
             }
-            self.open(header, now);
+            self.open(now);
         }
         let known = header.ack <= self.sending.top();
         if !self.receiving.is_plausible(header.seq) || !known {
             self.due_flags |= ACK;
             return true;
         }
-        self.sending.acknowledge(header.ack, header.ack + u64::from(header.window), now);
+        self.acknowledge(header, now);
         if let Some(tuned) = &mut self.tuned {
             (tuned.heard, tuned.probes) = (now, 0);
             self.grow_send_buffer();
@@ -214,15 +235,36 @@ impl Connection {
         if data.is_empty() && !header.has(FIN) {
             return true;
         }
-        if self.refuses_data && header.seq + data.len() as u64 > self.receiving.next() && !data.is_empty() {
+        if self.refuses_data && header.seq + data.len() as u64 > self.receiving.next() {
             self.reset();
             return true;
         }
         self.receiving.accept(header.seq, data, header.has(FIN));
         self.received_at = now;
-        self.is_closed_passively |= header.has(FIN) && !self.sending.is_closed();
+        self.is_closed_passively |= self.receiving.is_at_end() && !self.sending.is_closed();
         self.due_flags |= ACK;
+        self.echo = Some(header.stamp);
         true
+    }
+
+    fn acknowledge(&mut self, header: &Header, now: u64) {
+        if let Some(echo) = header.echo {
+            self.sending.measure(echo, header.ack, now);
+        }
+        self.sending.acknowledge(header.ack, header.ack + u64::from(header.window), now);
+    }
+
+    fn receive_reset(&mut self, seq: u64) {
+        if self.has_ended() || !self.receiving.is_plausible(seq) {
+            return;
+        }
+        if self.state == State::Accepting || self.receiving.is_reset_by(seq) {
+            self.state = State::Broken(Break::Reset);
+        } else if seq > self.receiving.next() {
+            // The reset has overtaken data, which can still arrive. The peer answers this acknowledgement with a
+            // reset that fits.
+            self.due_flags |= ACK;
+        }
     }
 
     fn receive_connecting(&mut self, header: &Header, now: u64) -> bool {
@@ -233,8 +275,10 @@ impl Connection {
                 let capacity = self.receiving.capacity;
                 self.receiving = Receiving::new(header.seq + 1);
                 self.receiving.capacity = capacity;
-                self.open(header, now);
+                self.open(now);
+                self.acknowledge(header, now);
                 self.due_flags |= ACK;
+                self.echo = Some(header.stamp);
             }
             (false, _) => return false,
             (true, _) => {}
@@ -242,16 +286,18 @@ impl Connection {
         true
     }
 
-    fn open(&mut self, header: &Header, now: u64) {
+    fn open(&mut self, now: u64) {
         self.state = State::Open;
         self.due_flags = 0;
         if let Some(tuned) = &mut self.tuned {
             tuned.heard = now;
         }
-        if self.tries == 0 {
-            self.sending.timer.measure(now - self.tried);
-        }
-        self.sending.acknowledge(self.syn + 1, header.ack + u64::from(header.window), now);
+    }
+
+    /// Returns the timestamp to echo in the next segment. Later ones have none, since they would add the time for which
+    /// they have waited to the round trip.
+    pub(crate) fn take_echo(&mut self) -> Option<Stamp> {
+        self.echo.take()
     }
 
     /// Returns the next segment to send, if any.
@@ -294,9 +340,11 @@ impl Connection {
     /// answered with RST.
     pub(crate) fn abandon(&mut self) {
         (self.abandoned, self.refuses_data) = (true, true);
+        let Settings { aborts, user_timeout, .. } = *self.settings().unwrap_or(&Settings::PLAIN);
+        self.sending.timer.limit = user_timeout.unwrap_or(ORPHAN_TIMEOUT);
         match self.state {
             State::Connecting => self.state = State::Broken(Break::Reset),
-            State::Open if !self.receiving.has_unread() => self.sending.close(),
+            State::Open if !self.receiving.has_unread() && !aborts => self.sending.close(),
             State::Accepting | State::Open => self.reset(),
             State::Broken(_) => {}
         }
@@ -307,8 +355,11 @@ impl Connection {
         self.refuses_data = true;
     }
 
-    /// Ends the connection immediately, with RST.
+    /// Ends the connection immediately, with RST, unless it has ended.
     pub(crate) fn reset(&mut self) {
+        if self.has_ended() {
+            return;
+        }
         if matches!(self.state, State::Accepting | State::Open) {
             self.due_flags = RST;
         }

@@ -6,7 +6,15 @@ use super::*;
 fn next_header(end: &mut Connection) -> Option<Header> {
     let outgoing = end.next(0)?;
     let (window, ack) = (end.receiving.advertise(), end.receiving.next());
-    Some(Header { source: 1, target: 2, flags: outgoing.flags, window, seq: outgoing.seq, ack })
+    Some(Header {
+        source: 1,
+        target: 2,
+        flags: outgoing.flags,
+        window,
+        seq: outgoing.seq,
+        ack,
+        ..Header::default()
+    })
 }
 
 fn open() -> (Connection, Connection) {
@@ -38,7 +46,15 @@ fn repeated_syn_is_answered_again_and_the_handshake_completes_once() {
 #[test]
 fn segments_of_an_earlier_connection_have_no_effect() {
     let (mut a, _) = open();
-    let stale = Header { source: 2, target: 1, flags: ACK, window: 9, seq: 1 << 39, ack: 1 << 40 };
+    let stale = Header {
+        source: 2,
+        target: 1,
+        flags: ACK,
+        window: 9,
+        seq: 1 << 39,
+        ack: 1 << 40,
+        ..Header::default()
+    };
     assert!(a.receive(&Header { flags: ACK | FIN, ..stale }, b"stale", 0));
     assert!(!a.is_readable(), "neither data nor an end of the stream");
     assert_eq!(next_header(&mut a).map(|it| (it.flags, it.ack)), Some((ACK, (2 << 40) + 1)));
@@ -51,7 +67,15 @@ fn segments_of_an_earlier_connection_have_no_effect() {
 #[test]
 fn answers_to_an_unknown_syn_are_rejected() {
     let mut a = Connection::connect(3 << 40, 0);
-    let stale = Header { source: 2, target: 1, flags: SYN | ACK, window: 9, seq: 7, ack: 1 << 40 };
+    let stale = Header {
+        source: 2,
+        target: 1,
+        flags: SYN | ACK,
+        window: 9,
+        seq: 7,
+        ack: 1 << 40,
+        ..Header::default()
+    };
     assert!(!a.receive(&stale, &[], 0) && !a.is_open());
     assert!(a.receive(&Header { flags: RST | ACK, ..stale }, &[], 0));
     assert_eq!(a.broken(), None, "refuses another SYN");

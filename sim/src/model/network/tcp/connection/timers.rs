@@ -42,8 +42,10 @@ impl Connection {
 
     /// Returns when the next keepalive probe is due. Only idle connections send probes.
     fn keepalive_deadline(&self) -> Option<u64> {
-        let is_closed = self.sending.is_finished() && self.receiving.is_at_end();
-        self.tuned.as_ref()?.keepalive_deadline().filter(|_| !self.sending.timer.is_running() && !is_closed)
+        self.tuned
+            .as_ref()?
+            .keepalive_deadline()
+            .filter(|_| !self.sending.timer.is_running() && !self.has_ended())
     }
 
     /// Handles a deadline that an option has set, if one is due.
