@@ -1,5 +1,6 @@
 //! The assertions of programs, as the lines that the Antithesis SDKs write.
 
+use std::fs;
 use std::process::Command;
 
 use serde_json::json;
@@ -11,6 +12,7 @@ use crate::shell::{call, finish};
 pub(crate) const TESTS: &[Test] = &[
     ("assertions::details_may_be_any_json", details_may_be_any_json),
     ("assertions::stdio_is_heard_without_a_flush", stdio_is_heard_without_a_flush),
+    ("assertions::the_library_of_the_sdks_is_replaced", the_library_of_the_sdks_is_replaced),
     ("assertions::each_kind_passes_and_fails", each_kind_passes_and_fails),
     ("assertions::parts_are_checked_together", parts_are_checked_together),
     ("assertions::a_power_loss_loses_none", a_power_loss_loses_none),
@@ -165,6 +167,44 @@ fn stdio_is_heard_without_a_flush() {
     );
     let Some(folder) = crate::flaky::compiled(&source) else { return };
     call(folder.path(), "exec --seed 1 -- ./a.out").code(1).stderr("it is so");
+}
+
+/// The shipped library discards all messages. A program may load it or be linked against it, and may have no free fd.
+fn the_library_of_the_sdks_is_replaced() {
+    let source = format!(
+        r#"#include <dlfcn.h>
+        #include <string.h>
+        #include <unistd.h>
+        unsigned long fuzz_get_random(void);
+        int main(int count, char **arguments) {{
+            void *library = count > 1 ? dlopen(arguments[1], RTLD_NOW) : dlopen(0, RTLD_NOW);
+            void (*send)(const char *, size_t) = dlsym(library, "fuzz_json_data");
+            if (fuzz_get_random() == fuzz_get_random()) return 0;
+            while (count > 2 && dup(0) >= 0) {{}}
+            const char *message = {:?};
+            send(message, strlen(message));
+        }}"#,
+        message("Always", Some(false))
+    );
+    let stub = "void fuzz_json_data(void) {} unsigned long fuzz_get_random(void) { return 4; }";
+    let Some(folder) = story("", "") else { return };
+    let folder = folder.path();
+    fs::write(folder.join("main.c"), source).unwrap();
+    fs::write(folder.join("stub.c"), stub).unwrap();
+    for arguments in
+        ["-shared -fPIC -o libvoidstar.so stub.c", "main.c -L. -lvoidstar -ldl -Wl,-rpath,$ORIGIN"]
+    {
+        finish(Command::new("cc").args(arguments.split(' ')).current_dir(folder)).code(0);
+    }
+    let files = "files.'/usr/lib/libvoidstar.so' = 'libvoidstar.so'";
+    for (table, arguments) in
+        [("node", "/usr/lib/libvoidstar.so"), ("client", "/usr/lib/libvoidstar.so full")]
+    {
+        let toml = format!("[[{table}]]\nname = 'a'\nrun = './a.out {arguments}'\n{files}");
+        fs::write(folder.join("s.toml"), toml).unwrap();
+        call(folder, "run s.toml --seed 1").code(1).stdout("\"it is so\" is false on a");
+    }
+    call(folder, "exec --seed 1 -- ./a.out").code(1).stderr("it is so");
 }
 
 fn the_report_shows_what_led_to_an_assertion_or_a_crash() {

@@ -159,7 +159,10 @@ impl Machine {
             hidden: program.hidden.as_deref(),
             container: program.container.as_deref(),
         })?;
-        program.on_report.iter().try_for_each(|reader| kernel.provide_reports(reader))?;
+        program
+            .on_report
+            .iter()
+            .try_for_each(|reader| kernel.provide_reports(reader, super::sdk_library::file))?;
         let machine = Rc::new(Machine {
             node,
             handle: handle.clone(),

@@ -8,6 +8,7 @@
 //! | [`thread`], [`calls`], [`pace`], [`load`], [`workarounds`], [`life`], [`spin`], [`clock`], [`record`] | simulated threads, which run one at a time in the real processes |
 //! | [`preemption`] | stalls of threads, between instructions and at calls |
 //! | [`patches`] | the instructions whose results depend on the host |
+//! | [`sdk_library`] | the library through which programs send assertions |
 //! | [`arch`] | registers, signal frames, instructions and the simulated CPU of one architecture |
 //! | [`machine`], [`streams`] | one start of a node |
 //! | [`stops`], [`cores`], [`turn`] | core files and debuggers |
@@ -35,6 +36,7 @@ mod pinning;
 mod preemption;
 mod raw;
 mod record;
+mod sdk_library;
 mod snapshot;
 mod space;
 mod spin;

@@ -88,7 +88,7 @@ pub(super) struct Files {
     /// The key of the order in which each node lists its directories.
     orders: RefCell<BTreeMap<NodeId, u64>>,
     last_serial: Cell<u64>,
-    reports: std::cell::OnceCell<crate::model::container::ReportReader>,
+    reports: std::cell::OnceCell<reports::Reports>,
 }
 
 /// What the file systems keep about a process. A child inherits it.

@@ -2,13 +2,17 @@
 
 use std::rc::Rc;
 
+use super::inode_file::{Backing, InodeFile, LowerFile};
+use super::lower::Content;
 use super::mounts::Mount;
-use super::place::{Entry, Place, parent};
+use super::open::{changes, status_flags};
+use super::place::{Entry, Place, basename, parent};
 use super::pseudo::Pseudo;
 use super::status::{Status, ino_of_path};
 use super::{Files, PseudoFile};
 use crate::engine::with_world;
 use crate::guard;
+use crate::linux::kernel::abi::Flags;
 use crate::linux::kernel::failure::Result;
 use crate::linux::kernel::file::{File, Kind};
 use crate::linux::kernel::{Kernel, running_node};
@@ -19,17 +23,27 @@ use crate::model::disk::Volume;
 /// terminal uses it.
 const TERMINAL_MAJOR: u32 = 143;
 
+/// The name of the library that the Antithesis SDKs prefer to the file.
+const SDK_LIBRARY: &str = "libvoidstar.so";
+
+/// The two ways in which a node's programs send reports.
+pub(super) struct Reports {
+    reader: ReportReader,
+    /// Returns the content that replaces that of [`SDK_LIBRARY`].
+    sdk_library: fn() -> Vec<u8>,
+}
+
 impl Kernel {
     /// Gives the running node the file, in a directory of its disk.
-    pub(crate) fn provide_reports(&self, reader: &ReportReader) -> Result<()> {
-        self.files.reports.get_or_init(|| reader.clone());
+    pub(crate) fn provide_reports(&self, reader: &ReportReader, sdk_library: fn() -> Vec<u8>) -> Result<()> {
+        self.files.reports.get_or_init(|| Reports { reader: reader.clone(), sdk_library });
         self.files.provide_shared(parent(REPORTS), Volume::Root).map(drop)
     }
 }
 
 impl Files {
     pub(super) fn reports_at(&self, path: &str) -> Option<Place> {
-        let reader = self.reports.get().filter(|_| path == REPORTS)?;
+        let Reports { reader, .. } = self.reports.get().filter(|_| path == REPORTS)?;
         let mut status = Status::new(Mount::Dev, ino_of_path(path), libc::S_IFREG | 0o666);
         // Treat every user as the file's owner, because the Antithesis C++ SDK writes nothing
         // unless `fchmod` succeeds.
@@ -39,6 +53,23 @@ impl Files {
             entry: Entry::Pseudo(Pseudo::Reports(reader.clone(), 0)),
             status,
         })
+    }
+
+    /// Opens the simulator's own library instead of `place`, if `path` asks for [`SDK_LIBRARY`] in any directory.
+    pub(super) fn open_sdk_library(
+        self: &Rc<Self>,
+        path: &str,
+        place: &Place,
+        flags: Flags,
+    ) -> Option<Result<Rc<File>>> {
+        let is_library = basename(path) == SDK_LIBRARY && place.status.is_regular() && !changes(flags);
+        if !is_library {
+            return None;
+        }
+        let bytes = (self.reports.get()?.sdk_library)();
+        let status = Status { size: bytes.len() as u64, ..place.status };
+        let file = LowerFile { origin: place.path.as_str().into(), status, content: Content::Bytes(bytes) };
+        Some(InodeFile::open(self, &place.path, Backing::Lower(Rc::new(file)), status_flags(flags)))
     }
 
     pub(super) fn open_reports(&self, place: &Place, reader: &ReportReader, flags: i32) -> Rc<File> {

@@ -60,3 +60,24 @@ macro_rules! vdso_code {
     };
 }
 pub(crate) use vdso_code;
+
+/// The functions of the [SDK library](crate::linux::traced::sdk_library), which begin at the label 2.
+macro_rules! sdk_library_code {
+    () => {
+        concat!(
+            "mov x0, 0; ret\n",
+            ".org 2b + {GET_RANDOM}\n",
+            "sub sp, sp, 16; mov x0, sp; mov x1, 8; mov x2, 0; mov x8, {getrandom}; svc 1\n",
+            "ldr x0, [sp], 16; ret\n",
+            ".org 2b + {SEND_MESSAGE}\n",
+            "mov x9, x0; mov x10, x1; adr x1, 9f + 1; ldr w2, 8f; mov x8, {openat}; svc 1\n",
+            // If the file cannot be opened, the message goes to stderr, where it is collected too.
+            "mov x11, x0; mov x12, 2; cmp x0, 0; csel x12, x0, x12, ge\n",
+            "mov x0, x12; mov x1, x9; mov x2, x10; mov x8, {write}; svc 1\n",
+            "mov x0, x12; adr x1, 9f; mov x2, 1; mov x8, {write}; svc 1\n",
+            "mov x0, x11; mov x8, {close}; svc 1; ret\n",
+            "8: .long {flags}\n",
+        )
+    };
+}
+pub(crate) use sdk_library_code;

@@ -12,7 +12,7 @@ use std::ffi::c_int;
 
 pub(super) use self::access::{find_accesses, go_functions};
 pub(super) use self::frame::MAX_SIGNAL_FRAME;
-pub(super) use self::image::{CALL_LENGTH, VERSION_HASH, launcher_code, vdso_code};
+pub(super) use self::image::{CALL_LENGTH, VERSION_HASH, launcher_code, sdk_library_code, vdso_code};
 pub(super) use self::instruction::{Instruction, LONGEST_INSTRUCTION};
 pub(super) use self::processor::{describe_processor, hardware_capabilities, host_instructions};
 pub(super) use self::tracee::{CALL_SIGNAL, Cpu};

@@ -60,3 +60,22 @@ macro_rules! vdso_code {
     };
 }
 pub(crate) use vdso_code;
+
+/// The functions of the [SDK library](crate::linux::traced::sdk_library), which begin at the label 2.
+macro_rules! sdk_library_code {
+    () => {
+        concat!(
+            "xor eax, eax; ret\n",
+            ".org 2b + {GET_RANDOM}\n",
+            "push rax; mov rdi, rsp; mov esi, 8; xor edx, edx; mov eax, {getrandom}; syscall; pop rax; ret\n",
+            ".org 2b + {SEND_MESSAGE}\n",
+            "mov r8, rdi; mov r9, rsi; lea rsi, [rip + 9f + 1]; mov edx, {flags}; mov eax, {openat}; syscall\n",
+            // If the file cannot be opened, the message goes to stderr, where it is collected too.
+            "mov r10d, eax; mov edi, 2; test eax, eax; cmovns edi, eax\n",
+            "mov rsi, r8; mov rdx, r9; mov eax, {write}; syscall\n",
+            "lea rsi, [rip + 9f]; mov edx, 1; mov eax, {write}; syscall\n",
+            "mov edi, r10d; mov eax, {close}; syscall; ret\n",
+        )
+    };
+}
+pub(crate) use sdk_library_code;

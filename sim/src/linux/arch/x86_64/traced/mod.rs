@@ -17,7 +17,7 @@ pub(super) use self::counter::match_counter_mode;
 pub(super) use self::cpuid::describe_processor;
 pub(super) use self::decoder::LONGEST_INSTRUCTION;
 pub(super) use self::frame::MAX_SIGNAL_FRAME;
-pub(super) use self::image::{CALL_LENGTH, VERSION_HASH, launcher_code, vdso_code};
+pub(super) use self::image::{CALL_LENGTH, VERSION_HASH, launcher_code, sdk_library_code, vdso_code};
 pub(super) use self::processor::{note_generated, note_stop};
 pub(super) use self::sites::host_instructions;
 pub(super) use self::tracee::{CALL_SIGNAL, Cpu, set_watchpoints};
