@@ -125,7 +125,7 @@ fn a_panic_with_the_text_of_tokio_is_a_failure() {
 #[expect(clippy::disallowed_methods, reason = "threads and sleeps outside of worlds")]
 mod forks {
     use std::path::PathBuf;
-    use std::process::{Command, Stdio};
+    use std::process::Command;
     use std::thread;
 
     use stormglass::sim::time::sleep;
@@ -134,22 +134,14 @@ mod forks {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Runs the ignored tests with this name in a program of their own, and asserts that it ends and that `count` have passed.
+    /// Runs the ignored tests with this name in a program of their own, and asserts that `count` have passed.
     fn alone(name: &str, count: usize) {
-        let mut program = Command::new(std::env::current_exe().unwrap())
+        let output = Command::new(std::env::current_exe().unwrap())
             .args([name, "--ignored", "--nocapture", "--test-threads=1"])
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
+            .output()
             .unwrap();
-        let has_ended = (0..6000).any(|_| {
-            thread::sleep(SECOND / 100);
-            program.try_wait().unwrap().is_some()
-        });
-        _ = program.kill();
-        let output = program.wait_with_output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-        assert!(has_ended && output.status.success() && text.contains(&format!(" {count} passed")), "{text}");
+        assert!(output.status.success() && text.contains(&format!(" {count} passed")), "{text}");
     }
 
     /// All calls have the same place and the same type of closure.

@@ -334,20 +334,15 @@ impl Model for Fragile {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the test must end even if the checker does not")]
 fn a_panic_of_the_model_ends_the_check() {
-    let (sender, results) = std::sync::mpsc::channel();
-    std::thread::spawn(move || {
-        for keys in [["a", "dear", "e"], ["cheap", "dear", "e"]] {
-            let history = keys.map(|key| Operation::completed(0, key, 0, (), 1));
-            let judged =
-                std::panic::catch_unwind(|| check_parallel(2, &Fragile, &history, Budget::default()));
-            sender.send(judged.map(|judged| judged.verdict.is_violation()).ok()).unwrap();
-        }
-    });
-    let next = || results.recv_timeout(Duration::from_secs(60)).expect("the check did not end");
-    // A single thread refutes the second history before it comes to the key that panics.
-    assert_eq!([next(), next()], [None, Some(true)]);
+    let is_violation = |keys: [&'static str; 3]| {
+        let history = keys.map(|key| Operation::completed(0, key, 0, (), 1));
+        let checked = std::panic::catch_unwind(|| check_parallel(2, &Fragile, &history, Budget::default()));
+        checked.map(|checked| checked.verdict.is_violation()).ok()
+    };
+    assert_eq!(is_violation(["a", "dear", "e"]), None);
+    // A single thread refutes this history before it comes to the key that panics.
+    assert_eq!(is_violation(["cheap", "dear", "e"]), Some(true));
 }
 
 /// Each read needs another write of unknown outcome.

@@ -66,6 +66,7 @@ pub(crate) mod changes;
 mod error_texts;
 mod fork_error;
 pub(crate) mod fresh_thread;
+mod host_usage;
 mod needs;
 pub(crate) mod output;
 mod remains;
@@ -76,7 +77,11 @@ use std::cell::Cell;
 use std::sync::OnceLock;
 
 #[doc(hidden)]
-pub use crate::linux::fork::{ForkServer, in_place_of_fork, processor_time_of_children, static_variables};
+pub use self::host_usage::{HostState, HostUsage};
+#[doc(hidden)]
+pub use crate::linux::fork::{
+    ForkServer, host_usage, in_place_of_fork, processor_time_of_children, static_variables,
+};
 pub use crate::linux::fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
 pub(crate) use crate::linux::fork::{may_have_logger, progress, trial};
 pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};

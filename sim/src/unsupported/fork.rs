@@ -56,6 +56,11 @@ impl ForkServer {
     }
 }
 
+/// Returns `None`: only Linux shows the state of another process.
+pub fn host_usage(_: u32) -> Option<crate::guard::HostUsage> {
+    None
+}
+
 /// Returns zero: this platform has no forks.
 pub fn processor_time_of_children() -> Duration {
     Duration::ZERO

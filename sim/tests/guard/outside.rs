@@ -20,7 +20,9 @@ fn real_clocks_advance() {
     assert!(since_2020 > Duration::from_secs(1_577_836_800));
     // SAFETY: null is allowed.
     let seconds = unsafe { libc::time(std::ptr::null_mut()) };
-    assert!(seconds.abs_diff(since_2020.as_secs() as i64) <= 1);
+    let afterwards = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    // `time` reads a coarse clock, which may lag behind.
+    assert!((since_2020.as_secs() - 1..=afterwards.as_secs()).contains(&seconds.unsigned_abs()));
 }
 
 #[test]

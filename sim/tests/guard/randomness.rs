@@ -85,12 +85,13 @@ fn only_random_devices_are_refused_by_open() {
 fn open_passes_on_the_file_mode() {
     use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
     let folder = tempfile::tempdir().unwrap();
+    let created = folder.path().metadata().unwrap().modified().unwrap();
     for mode in [0o600, 0o400] {
         let path = folder.path().join(format!("{mode:o}"));
         let create =
             || std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(&path).unwrap();
         let file = if mode == 0o600 { CALM.run(create).0 } else { create() };
         assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, mode);
-        assert!(file.metadata().unwrap().modified().unwrap().elapsed().unwrap() < Duration::from_secs(3600));
+        assert!(file.metadata().unwrap().modified().unwrap() + Duration::from_secs(1) >= created);
     }
 }

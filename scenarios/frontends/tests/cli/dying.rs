@@ -18,6 +18,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("a_slow_run_says_how_far_it_came", crawls),
     ("an_endless_wait_is_the_result_of_its_seed", waits),
     ("a_run_that_waits_for_a_processor_does_not_hang", starves),
+    ("a_stopped_worker_does_not_hang", worker_stopped),
     ("a_stack_overflow_is_the_result_of_its_seed", || {
         dies("overflows", "stack overflow", "STACK OVERFLOW", 1)
     }),
@@ -70,6 +71,29 @@ fn waits() {
 
 fn starves() {
     alone("fuzz rough/starves --from 0 --seeds 20 --jobs 2 --timeout 200ms").code(0).stdout(": ok. 20 runs");
+}
+
+/// Stops the worker, as an overloaded host would, for longer than its run may take in real time.
+fn worker_stopped() {
+    use rustix::process::{Pid, Signal, kill_process};
+    let folder = tempfile::tempdir().unwrap();
+    let mut line = command(folder.path(), "fuzz rough/lingers --from 0 --seeds 100 --jobs 1 --timeout 200ms");
+    let campaign = line.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    // A worker starts its threads once it is ready.
+    let is_ready =
+        |pid: &i32| std::fs::read_dir(format!("/proc/{pid}/task")).is_ok_and(|all| all.count() >= 3);
+    let worker = std::iter::repeat_with(|| children(campaign.id())).find_map(|pids| {
+        assert!(
+            children(std::process::id()).contains(&campaign.id().cast_signed()),
+            "the campaign has ended"
+        );
+        Pid::from_raw(pids.into_iter().find(is_ready)?)
+    });
+    kill_process(worker.unwrap(), Signal::STOP).unwrap();
+    std::thread::park_timeout(Duration::from_secs(3));
+    kill_process(worker.unwrap(), Signal::CONT).unwrap();
+    let ended = campaign.wait_with_output().unwrap();
+    assert_eq!(ended.status.code(), Some(0), "{}", String::from_utf8_lossy(&ended.stdout));
 }
 
 /// Kills workers with `kill -9`. The result must equal that of an undisturbed campaign.

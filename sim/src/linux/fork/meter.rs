@@ -1,11 +1,12 @@
 //! Measures the CPU time of a thread or fork, to tell a busy machine from code that hangs.
 #![expect(unsafe_code, reason = "reads a clock of the operating system")]
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use libc::clockid_t;
+
+use super::usage;
 
 /// How code outside of the simulator exceeded its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,10 +37,7 @@ impl Meter {
 
     /// Measures after an interval. Returns whether the limit is exceeded.
     pub(super) fn measure(&mut self, interval: Duration) -> Option<Excess> {
-        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-        // SAFETY: a valid pointer. If the clock is gone, the time stays zero.
-        unsafe { libc::clock_gettime(self.clock, &raw mut time) };
-        let now = Duration::new(time.tv_sec as u64, time.tv_nsec as u32);
+        let now = self.cpu_time();
         let used = now.saturating_sub(self.last);
         self.last = now;
         self.computed += used;
@@ -52,19 +50,16 @@ impl Meter {
         }
     }
 
-    /// Returns whether no thread is runnable or waiting for the host's disk, as they would be on a busy
-    /// machine.
-    fn is_asleep(&self) -> bool {
-        let Some(own) = &self.folder else { return true };
-        let state = |folder: PathBuf| {
-            let status = fs::read_to_string(folder.join("stat")).ok()?;
-            // The name before it may contain parentheses and spaces.
-            status.rsplit_once(") ")?.1.chars().next()
-        };
-        let is_asleep = |folder| state(folder).is_none_or(|state| state == 'S');
-        // Only a process has such a folder.
-        let others = fs::read_dir(own.join("task")).into_iter().flatten().flatten();
-        is_asleep(own.clone()) && others.map(|thread| thread.path()).all(is_asleep)
+    pub(super) fn cpu_time(&self) -> Duration {
+        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+        // SAFETY: a valid pointer. If the clock is gone, the time stays zero.
+        unsafe { libc::clock_gettime(self.clock, &raw mut time) };
+        Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+    }
+
+    /// Returns whether no thread is runnable, stopped or waiting for the disk, as they would be on a busy host.
+    pub(super) fn is_asleep(&self) -> bool {
+        self.folder.as_deref().is_none_or(usage::is_asleep)
     }
 
     /// Restarts the measurement, because the code has made progress.

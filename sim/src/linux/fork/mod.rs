@@ -14,6 +14,7 @@ pub(crate) mod page_map;
 pub(crate) mod progress;
 mod server;
 pub(crate) mod trial;
+pub(crate) mod usage;
 mod watch;
 
 use std::io::{self, Read, Write};
@@ -27,6 +28,7 @@ pub use executable::static_variables;
 use meter::Meter;
 use progress::{Page, State};
 pub use server::ForkServer;
+pub use usage::host_usage;
 pub use watch::on_watched_thread;
 
 use crate::guard::{ForkError, backtraces};
@@ -45,7 +47,8 @@ pub fn is_fork() -> bool {
 /// initialisation in progress never completes, so other threads should be idle. Starting or ending a thread, printing and
 /// reading environment variables are safe: this function handles those locks.
 ///
-/// `limit` is the longest real time for which a process in the world may run without blocking.
+/// `limit` is the most CPU time that a process in the world may use without blocking, and the longest real time for
+/// which the whole fork may be blocked.
 ///
 /// # Errors
 /// If the fork cannot be created, ends early, or exceeds `limit`.
@@ -290,7 +293,7 @@ fn watch_until_readable(source: BorrowedFd<'_>, state: &State, limit: Duration) 
             // SAFETY: asks a thread of the child, which has a handler for the signal.
             unsafe { libc::syscall(libc::SYS_tgkill, child, state.thread(), signal) };
         };
-        let step = state.ask(signal);
+        let step = state.ask(signal, meter);
         repeats = if events == Some(step.events) { repeats + 1 } else { 0 };
         events = Some(step.events);
         if repeats >= step.patience(excess) {

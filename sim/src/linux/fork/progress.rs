@@ -9,8 +9,9 @@ use std::io;
 use std::ptr::{self, null_mut};
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicPtr, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Once, OnceLock};
+use std::time::Duration;
 
-use super::meter::Excess;
+use super::meter::{Excess, Meter};
 use crate::guard::BLOCKED;
 use crate::guard::output::{self, Standard};
 
@@ -27,6 +28,9 @@ const TEXT: usize = 3072;
 
 /// The signal that asks the thread of a world to report its step. It is ignored by default.
 const ASK: c_int = libc::SIGURG;
+
+/// The time for an answer, without that in which the thread waits for a CPU.
+const ANSWER_TIME: Duration = Duration::from_millis(100);
 
 /// The shared memory.
 #[derive(Debug)]
@@ -187,18 +191,20 @@ impl State {
 
     /// Asks the thread of a world for its step, with `signal`. If it does not answer at once, or is using the
     /// state of its world, the step is assumed to be the test's own.
-    pub(super) fn ask(&self, signal: impl FnOnce(c_int)) -> Step {
-        self.answer_to(signal).unwrap_or_else(|| Step {
+    pub(super) fn ask(&self, signal: impl FnOnce(c_int), meter: &Meter) -> Step {
+        self.answer_to(signal, meter).unwrap_or_else(|| Step {
             events: u64::MAX,
             is_test: true,
             description: "the test itself".to_owned(),
         })
     }
 
-    fn answer_to(&self, signal: impl FnOnce(c_int)) -> Option<Step> {
+    fn answer_to(&self, signal: impl FnOnce(c_int), meter: &Meter) -> Option<Step> {
         let before = self.answers.load(Ordering::Acquire);
         signal(ASK);
-        for _ in 0..100 {
+        let cpu_before = meter.cpu_time();
+        let mut asleep = Duration::ZERO;
+        while asleep + meter.cpu_time().saturating_sub(cpu_before) < ANSWER_TIME {
             if self.answers.load(Ordering::Acquire) != before {
                 let events = self.events.load(Ordering::Relaxed);
                 let is_test = self.is_test.load(Ordering::Relaxed) == 1;
@@ -210,6 +216,9 @@ impl State {
             }
             // SAFETY: only waits.
             unsafe { libc::poll(null_mut(), 0, 1) };
+            if meter.is_asleep() {
+                asleep += Duration::from_millis(1);
+            }
         }
         None
     }

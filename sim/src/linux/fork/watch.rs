@@ -117,6 +117,6 @@ impl Watch {
     fn ask(&self) -> Step {
         progress::install();
         // SAFETY: the thread has not been joined, and the signal has a handler.
-        self.state.ask(|signal| _ = unsafe { libc::pthread_kill(self.thread, signal) })
+        self.state.ask(|signal| _ = unsafe { libc::pthread_kill(self.thread, signal) }, &self.meter)
     }
 }

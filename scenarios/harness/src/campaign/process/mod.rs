@@ -1,6 +1,8 @@
 //! The parent's handle to one worker process: sends it requests, reads its results, and notices a hang or an exit.
 //! `campaign/protocol.rs` defines the messages.
 
+mod clock;
+
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -12,13 +14,14 @@ use std::time::Duration;
 
 use stormglass_sim::guard;
 
+use self::clock::WorkerClock;
 use super::exit_status::{self, ExitCause, HangLimit};
 use super::limits::Limits;
 use super::protocol::{self, COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::RunResult;
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
-use crate::support::Stopwatch;
+use crate::support::{Stopwatch, print_wrapped_note};
 
 /// The number of lines of a worker's stderr that are kept for the witness of a run that ends its process.
 const OUTPUT_LINES: usize = 12;
@@ -26,13 +29,13 @@ const OUTPUT_LINES: usize = 12;
 /// Real time to wait for the end of a dead worker's stderr: a process that it started may hold the pipe open.
 const STDERR_GRACE: Duration = Duration::from_millis(300);
 
-/// Real time in which a process that has closed its pipes must end.
+/// The time in which a process that has closed its pipes must end.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The ratio of a run's real-time timeout to its CPU timeout. The former catches blocked runs, which use no CPU.
+/// The ratio of a run's limit on a [`WorkerClock`] to its CPU timeout. The former catches blocked runs, which use no CPU.
 const REAL_TIME_FACTOR: u32 = 10;
 
-/// Real time in which a worker must be ready.
+/// The time in which a worker must be ready.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What came through a worker's pipes, with the worker's id.
@@ -69,8 +72,8 @@ pub(super) struct WorkerProcess {
     /// The requests without an answer, oldest first. The first one is in progress.
     requests: VecDeque<RunRequest>,
     answered: u64,
-    /// The real time since the current request began, excluding any time in which the parent was suspended.
-    waited: Duration,
+    /// The time since the current request began.
+    clock: WorkerClock,
     /// Whether it has sent [`READY`], and so has started successfully.
     ready: bool,
     /// The exceeded limit, if the worker was killed because its run hung.
@@ -121,7 +124,7 @@ impl WorkerProcess {
             stdin,
             requests: VecDeque::new(),
             answered: 0,
-            waited: Duration::ZERO,
+            clock: WorkerClock::default(),
             ready: false,
             hung: None,
             timeout: limits.timeout(),
@@ -160,7 +163,7 @@ impl WorkerProcess {
     /// Sends a request. If that fails, the process is ending, and [`finish`](WorkerProcess::finish) returns the request.
     pub(super) fn give(&mut self, request: RunRequest) -> io::Result<()> {
         if self.requests.is_empty() {
-            self.waited = Duration::ZERO;
+            self.clock = WorkerClock::default();
         }
         let describe = |error| io::Error::other(format!("{}:{}: {error}", request.story, request.seed));
         let line = serde_json::to_string(&request).map_err(describe)?;
@@ -203,7 +206,7 @@ impl WorkerProcess {
     fn receive(&mut self, message: &str) -> io::Result<Option<(RunRequest, RunResult)>> {
         if message == READY {
             self.ready = true;
-            self.waited = Duration::ZERO;
+            self.clock = WorkerClock::default();
         } else if let Some(Ok(millis)) = message.strip_prefix(TIMEOUT).map(str::parse) {
             self.timeout = Duration::from_millis(millis);
         } else if let Some(costs) = message.strip_prefix(COSTS) {
@@ -224,7 +227,7 @@ impl WorkerProcess {
             io::Error::other(format!("a worker's answer is not valid ({error}): {message}"))
         })?;
         self.charge(seconds);
-        self.waited = Duration::ZERO;
+        self.clock = WorkerClock::default();
         // If the worker was killed for this run, that says nothing about the next one.
         self.hung = None;
         self.timeout = self.limits.timeout();
@@ -239,10 +242,18 @@ impl WorkerProcess {
 
     /// Adds the real time that has passed, and kills the worker if its run takes too long.
     pub(super) fn check_time(&mut self, passed: Duration) {
-        self.waited += passed;
+        if self.requests.is_empty() || !self.accepts_requests() {
+            return;
+        }
         let limit = if self.ready { self.timeout.saturating_mul(REAL_TIME_FACTOR) } else { START_TIMEOUT };
-        if !self.requests.is_empty() && self.accepts_requests() && self.waited > limit {
+        let was_stopped = self.clock.is_stopped();
+        let pid = self.child.id();
+        if self.clock.advance(passed, limit, || guard::host_usage(pid)) {
             self.kill(HangLimit::RealTime(limit));
+        } else if self.clock.is_stopped() && !was_stopped {
+            print_wrapped_note(format!(
+                "a signal has stopped the worker process {pid}; its run waits for SIGCONT"
+            ));
         }
     }
 
@@ -279,8 +290,8 @@ impl WorkerProcess {
         if from_outside {
             return Ok((Some((request, ExitCause::Outside(status))), requests));
         }
-        // A dead worker cannot report its CPU time. Count real time instead, so that a CPU budget still runs out.
-        self.charge(self.waited.as_secs_f64());
+        // A dead worker cannot report its CPU time. Count its clock instead, so that a CPU budget still runs out.
+        self.charge(self.clock.elapsed().as_secs_f64());
         let (verdict, violation) = exit_status::classify(self.hung, status, &output);
         let outcome = exit_status::outcome(&request, verdict, violation, &output);
         Ok((Some((request, ExitCause::Run(Box::new(outcome)))), requests))
@@ -289,12 +300,14 @@ impl WorkerProcess {
     /// Waits for the end of the process, and kills it after a while. Returns whether it ended itself. A
     /// process closes its pipes shortly before it ends.
     fn wait(&mut self) -> io::Result<(ExitStatus, bool)> {
-        let since = Stopwatch::start();
-        while since.elapsed() < EXIT_TIMEOUT {
+        const POLL: Duration = Duration::from_millis(1);
+        let pid = self.child.id();
+        let mut clock = WorkerClock::default();
+        while !clock.advance(POLL, EXIT_TIMEOUT, || guard::host_usage(pid)) && !clock.is_stopped() {
             if let Some(status) = self.child.try_wait()? {
                 return Ok((status, true));
             }
-            std::thread::park_timeout(Duration::from_millis(1));
+            std::thread::park_timeout(POLL);
         }
         let _ = self.child.kill();
         Ok((self.child.wait()?, false))

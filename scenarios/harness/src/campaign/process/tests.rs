@@ -14,7 +14,7 @@ fn witness(events: Vec<WorkerEvent>) -> String {
         stdin: None,
         requests: [1, 2].map(|seed| RunRequest::new("some/story", seed, None)).into(),
         answered: 0,
-        waited: Duration::ZERO,
+        clock: WorkerClock::default(),
         ready: true,
         hung: None,
         timeout: Duration::from_secs(1),

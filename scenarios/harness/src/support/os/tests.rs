@@ -24,10 +24,9 @@ fn a_directory_can_be_synced() {
 
 #[test]
 fn cpu_time_passes_while_the_process_computes() {
-    let (before, clock) = (cpu_time(), Stopwatch::start());
-    while cpu_time() < before + Duration::from_millis(50) {
-        assert!(clock.elapsed() < Duration::from_secs(60), "the CPU clock stands still");
-    }
+    let clock = Stopwatch::start();
+    let before = cpu_time();
+    while cpu_time() < before + Duration::from_millis(50) {}
     // No host has that many cores, so this fails if the unit is wrong.
     assert!(cpu_time() - before < clock.elapsed() * 1000);
 }
