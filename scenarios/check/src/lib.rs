@@ -71,6 +71,7 @@ use self::result::{FileResult, Outcome};
 use self::source::Source;
 pub use self::spec::CheckSpec;
 use self::spec::FailedCas;
+use self::stage::Shortage;
 use self::store::{History, Test};
 use self::supervisor::{Message, supervise};
 
@@ -165,20 +166,21 @@ impl Check {
                 deliver(Message::Page(page.html(&result)));
             }
         };
-        let failed = |why: &str| CommandError::Internal(format!("the check of {} {why}", printable(&name)));
-        let delivery =
-            supervise(self.time, &check).map_err(|error| failed(&format!("cannot run: {error}")))?;
+        let delivery = supervise(self.time, &check).map_err(|error| {
+            CommandError::Internal(format!("the check of {} cannot run: {error}", printable(&name)))
+        })?;
         *page = delivery.page;
         if self.html.is_some() && page.is_none() && delivery.shortage.is_some() {
             print_note(
                 "there is no HTML report, because the check was stopped\n  A check without --html needs less time and memory.",
             );
         }
-        let stopped = |shortage| {
+        let stopped = || {
+            let shortage = delivery.shortage.unwrap_or(Shortage::Crash);
             let result = delivery.partial.stopped(&name, self.spec.level(), shortage);
             Rendered::of(&self.spec.with_workload(result), self.json)
         };
-        delivery.result.or_else(|| delivery.shortage.map(stopped)).ok_or_else(|| failed("has crashed"))
+        Ok(delivery.result.unwrap_or_else(stopped))
     }
 
     /// Checks one history. A history that does not fit the arguments is reported as unreadable, so

@@ -39,6 +39,7 @@ impl Rendered {
             |element, kind| CaseProblem { element, kind, message: self.summary, content: self.text.clone() };
         let problem = match self.outcome {
             Outcome::Checked(Verdict::Holds) => return TestCase { output: vec![self.text], ..case },
+            Outcome::Checked(verdict @ Verdict::Broken) => problem(CaseElement::Error, verdict.to_string()),
             Outcome::Checked(verdict) => problem(CaseElement::Failure, verdict.to_string()),
             Outcome::Unreadable => problem(CaseElement::Error, "unreadable".to_owned()),
         };

@@ -273,7 +273,7 @@ impl FileResult {
     pub(super) fn text(&self) -> String {
         let verdict = match self.outcome {
             Outcome::Checked(Verdict::Holds) => self.adjective.green().to_string(),
-            Outcome::Checked(Verdict::Undecided) => "undecided".yellow().to_string(),
+            Outcome::Checked(Verdict::Undecided | Verdict::Broken) => "undecided".yellow().to_string(),
             _ => format!("NOT {}", self.adjective.to_uppercase()).red().bold().to_string(),
         };
         let file = match self.file.starts_with(':') || self.file.contains(char::is_control) {

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Level;
-use super::result::{FileResult, count};
+use super::result::{FileResult, Outcome, count};
+use super::{Level, Verdict};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) enum Stage {
@@ -47,7 +47,7 @@ impl OpenKeys {
     }
 }
 
-/// What has stopped a check from outside.
+/// What has stopped a check before its result.
 #[derive(Clone, Copy)]
 #[cfg_attr(not(unix), expect(dead_code, reason = "only a fork can be stopped"))]
 pub(super) enum Shortage {
@@ -59,6 +59,8 @@ pub(super) enum Shortage {
     Memory,
     /// The process was killed, which is how the kernel enforces a container's memory limit.
     Killed,
+    /// The check has panicked or overflowed its stack.
+    Crash,
 }
 
 /// What is known about a check that has not finished.
@@ -90,17 +92,24 @@ impl PartialResult {
             Shortage::CpuTime => "the limit on CPU time was reached",
             Shortage::Memory => "memory ran out",
             Shortage::Killed => "the check was killed, probably for lack of memory,",
+            Shortage::Crash => "Stormglass crashed",
         };
         let remedy = match (shortage, &self.stage) {
             (Shortage::Time, _) => "Raise --time.",
             (Shortage::CpuTime, _) => "Raise that limit.",
+            (Shortage::Crash, _) => "That is a bug in Stormglass; please report it.",
             (_, Stage::Searching(_)) => "Allow the process more memory, or lower --memory.",
             _ => "Allow the process more memory, or check fewer keys or operations at a time.",
         };
-        let undecided = |when: &str| FileResult::undecided(file, level, format!("{what} {when}. {remedy}"));
+        let is_crash = matches!(shortage, Shortage::Crash);
+        let undecided = |when: &str| FileResult {
+            outcome: Outcome::Checked(if is_crash { Verdict::Broken } else { Verdict::Undecided }),
+            ..FileResult::undecided(file, level, format!("{what} {when}. {remedy}"))
+        };
         let mut result = match self.stage {
             Stage::Reading => undecided("while the history was being read"),
             Stage::Checking => undecided("during the check"),
+            Stage::Searching(_) if is_crash => undecided("during the search"),
             Stage::Searching(open) => {
                 let mut result = undecided("during the search");
                 open.add_to(&mut result);
@@ -135,7 +144,7 @@ mod tests {
 
     #[test]
     fn a_violation_survives_the_end_of_its_explanation() {
-        for shortage in [Shortage::Time, Shortage::Memory] {
+        for shortage in [Shortage::Time, Shortage::Memory, Shortage::Crash] {
             let stage = Stage::Explaining { key: Some("x".to_owned()) };
             let result = PartialResult { stage, ..PartialResult::default() }.stopped(
                 "h",

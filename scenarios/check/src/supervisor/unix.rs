@@ -57,6 +57,11 @@ fn run(pipe: PipeWriter, check: Work<'_>) -> ! {
     let _ = process::set_parent_process_death_signal(Some(Signal::KILL));
     // A lack of memory is an expected end, which needs no core dump.
     _ = process::setrlimit(Resource::Core, process::Rlimit { current: Some(0), maximum: Some(0) });
+    // Rust's handlers turn a stack overflow into an abort, which would look like a failed allocation.
+    for signal in [libc::SIGSEGV, libc::SIGBUS] {
+        // SAFETY: the default action runs no code in this process.
+        unsafe { libc::signal(signal, libc::SIG_DFL) };
+    }
     SUPERVISOR.get_or_init(|| pipe);
     let has_panicked = catch_unwind(AssertUnwindSafe(|| check(&mut |message| tell(&message)))).is_err();
     // SAFETY: `_exit` has no preconditions. It skips the exit handlers, which belong to the supervisor.

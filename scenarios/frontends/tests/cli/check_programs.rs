@@ -9,6 +9,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("check_asks_a_program_each_question_once", verdicts),
     ("check_tells_a_program_what_it_asks_for", fields),
     ("check_reports_a_program_that_fails", failures),
+    ("check_outlives_the_crash_of_one_history", crash),
     ("check_spells_names_as_a_program_knows_them", spelling),
     ("check_prints_a_verdict_before_it_minimizes", early_verdict),
 ];
@@ -25,6 +26,18 @@ const LOCK: &str = r#"while read -r question; do
 done"#;
 
 const FREE: &str = r#"{"state":"free"}"#;
+
+/// The program gives the check of the first history the signal of a stack overflow.
+fn crash() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("h"), r#"{"client":"a","op":"take","call":1,"return":2}"#).unwrap();
+    let program = format!("[ -e crashed ] || {{ touch crashed; kill -SEGV $PPID; }}; {LOCK}");
+    let mut command = command(folder.path(), "check h h --junit r.xml --model-program");
+    let said = finish(command.arg(program).env("INIT", FREE)).code(70);
+    assert!(!said.stdout("Stormglass crashed").stdout("h  linearizable").out.contains("memory"));
+    let junit = fs::read_to_string(folder.path().join("r.xml")).unwrap();
+    assert_eq!((junit.matches("<testcase").count(), junit.matches("<error").count()), (2, 1), "{junit}");
+}
 
 /// Checks operations of one client, one after another, and returns the questions, too.
 fn check(program: &str, init: &str, operations: &[&str], flags: &str) -> (Finished, Vec<String>) {
