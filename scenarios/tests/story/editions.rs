@@ -280,6 +280,23 @@ fn the_first_edition_shows_warnings_and_passes() {
     run(folder.path(), &["--ignored", "warned_check"]).has(0, &[panic]);
 }
 
+#[story(seeds = 1, native = true)]
+#[ignore = "part of another test"]
+async fn untroubled_story(stage: Stage) {
+    stage.world().node("server", || async {
+        let _listener = stormglass::sim::net::TcpListener::bind("0.0.0.0:80").await;
+        pending::<()>().await
+    });
+    stormglass::sim::time::sleep(SECOND).await;
+}
+
+#[test]
+fn a_test_warns_that_it_has_no_edition_and_no_faults() {
+    let folder = tempfile::tempdir().unwrap();
+    let warnings = ["untroubled_story sets no `edition`", "no fault was injected"];
+    run(folder.path(), &["--ignored", "untroubled_story"]).has(0, &warnings);
+}
+
 #[story(edition = 2, seeds = 1, shrink = "1ms")]
 #[ignore = "part of another test"]
 async fn panicking_story(stage: Stage) {

@@ -138,7 +138,7 @@ impl System {
 
     /// Returns its stories, without the bugs that [`stories`] adds.
     pub fn stories(&self) -> Vec<Story> {
-        let mut stories = (self.stories)();
+        let mut stories: Vec<_> = (self.stories)().into_iter().map(Story::built_in).collect();
         // The main story is the swarm, or else the first that does more than count costs.
         let rank =
             |name: &str| [!name.ends_with("/swarm"), !name.contains("/swarm"), name.ends_with("costs")];

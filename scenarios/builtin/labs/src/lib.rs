@@ -83,7 +83,7 @@ impl<I: Copy + Send + Sync + 'static> Suite<'_, I> {
     ) -> Story {
         let name = format!("{}/lab_{name}", self.system).leak();
         let implementation = self.implementation;
-        Story::new(name, claim, move |stage| run(stage, implementation)).requires_fair_schedule()
+        Story::new(name, claim, move |stage| run(stage, implementation)).requires_fair_schedule().built_in()
     }
 }
 

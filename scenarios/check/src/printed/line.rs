@@ -59,14 +59,19 @@ impl Line {
     /// Parses the line with which an adapter has ended `operation`.
     pub fn answer(node: &str, line: &[u8], operation: &Value) -> Result<Line, String> {
         let line = Line::parse(node, line, Role::Answer)?;
+        line.check_answer(operation).map(|()| line)
+    }
+
+    /// Fails if this line of an adapter cannot end `operation`.
+    pub fn check_answer(&self, operation: &Value) -> Result<(), String> {
         let lacks_reads = operation["op"] == "txn"
-            && !["txn", "output", "value"].iter().any(|name| line.fields.contains_key(*name));
-        match line.role {
+            && !["txn", "output", "value"].iter().any(|name| self.fields.contains_key(*name));
+        match self.role {
             Role::Call => Err("expected an answer".to_owned()),
             Role::Answer if lacks_reads => {
                 Err("expected \"txn\", the transaction with what it has read".to_owned())
             }
-            _ => Ok(line),
+            _ => Ok(()),
         }
     }
 }
@@ -142,6 +147,20 @@ pub fn as_checked(fields: &Fields) -> Fields {
         fields.insert("output".to_owned(), value);
     }
     fields
+}
+
+/// Returns the steps of a transaction without what they have read, as a text that identifies the request.
+pub fn requested_steps(fields: &Fields) -> Option<String> {
+    if name_of(fields) != "txn" {
+        return None;
+    }
+    let mut steps = as_checked(fields).remove("txn")?;
+    for step in steps.as_array_mut()?.iter_mut().filter_map(Value::as_array_mut) {
+        if step.first().is_some_and(|verb| verb == "r") {
+            step.truncate(2);
+        }
+    }
+    Some(steps.to_string())
 }
 
 /// Adds the fields of an answer to those of its call. Fails if they contradict each other.

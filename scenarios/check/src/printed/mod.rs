@@ -11,7 +11,9 @@ use stormglass_harness::internal::history::{CheckRules, Producer};
 
 use crate::CheckSpec;
 
-pub use self::line::{Fields, Line, Role, as_checked, error_text, is_empty, looks_like_answer, with_answer};
+pub use self::line::{
+    Fields, Line, Role, as_checked, error_text, is_empty, looks_like_answer, requested_steps, with_answer,
+};
 
 pub struct Decoder {
     check: &'static CheckSpec,

@@ -15,7 +15,7 @@ use crate::base::{DependsOn, Selection, Services};
 use crate::containers::{self, Images};
 
 /// The story of a Compose file alone. Services without a healthcheck get some time to start.
-const DEFAULT_STORY: &str = "[faults]\nafter = '5s'";
+const DEFAULT_STORY: &str = "edition = 1\n[faults]\nafter = '5s'";
 
 /// The subnet that Docker gives to its first network, and the address of the world itself.
 const SUBNET: Ipv4Addr = Ipv4Addr::new(172, 18, 0, 0);

@@ -174,13 +174,13 @@ fn the_library_of_the_sdks_is_replaced() {
     let source = format!(
         r#"#include <dlfcn.h>
         #include <string.h>
-        #include <unistd.h>
+        #include <sys/resource.h>
         unsigned long fuzz_get_random(void);
         int main(int count, char **arguments) {{
             void *library = count > 1 ? dlopen(arguments[1], RTLD_NOW) : dlopen(0, RTLD_NOW);
             void (*send)(const char *, size_t) = dlsym(library, "fuzz_json_data");
             if (fuzz_get_random() == fuzz_get_random()) return 0;
-            while (count > 2 && dup(0) >= 0) {{}}
+            if (count > 2) setrlimit(RLIMIT_NOFILE, &(struct rlimit){{3, 3}});
             const char *message = {:?};
             send(message, strlen(message));
         }}"#,

@@ -32,7 +32,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("coverage::coverage_adds_one_line_to_a_pass", coverage_adds_one_line_to_a_pass),
 ];
 
-const SERVER: &str = "[settings]\nside = ['left', 'right']\n\
+const SERVER: &str = "edition = 1\n[settings]\nside = ['left', 'right']\n\
     [[node]]\nname = 'db'\nrun = ['./server', '{setting side}']\nready = 'serving'\nprocessors = 2\n\
     [[client]]\nname = 'c'\nrun = 'sh c.sh'\n[faults]\nsequence = [{ at = '1s', kind = 'power-losses', nodes = ['db'], for = '100ms' }]";
 

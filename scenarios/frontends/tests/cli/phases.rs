@@ -24,6 +24,7 @@ pub(crate) const TESTS: &[Test] = &[
         "phases::each_generated_workload_fails_a_store_that_forgets",
         each_generated_workload_fails_a_store_that_forgets,
     ),
+    ("phases::a_paused_adapter_is_not_polled_at_its_timeout", a_paused_adapter_is_not_polled_at_its_timeout),
     ("phases::a_check_takes_levels_and_programs", a_check_takes_levels_and_programs),
     (
         "phases::progress_is_demanded_only_of_a_connected_majority",
@@ -188,6 +189,21 @@ fn an_adapter_that_hangs_or_ends_is_started_again() {
         }
     }
     run(&adapter("echo {}"), SET).map(|ran| ran.code(70).stdout("exactly one JSON line"));
+}
+
+/// A call that is to be abandoned has such a short timeout too.
+fn a_paused_adapter_is_not_polled_at_its_timeout() {
+    let toml = adapter("sleep 1").replace("[check]", "timeout = '1ms'\nrate = 1\n[check]");
+    let events = |pause: &str| {
+        let faults = format!(
+            "[faults]\nsequence = [{{ at = '1ms', kind = 'pauses', nodes = ['db'], for = '{pause}' }}]"
+        );
+        let folder = story(&format!("deadline = '1s'\n{toml}{faults}"), "sleep 999")?;
+        let ran = call(folder.path(), "run s.toml --seed 1 --json");
+        serde_json::from_str::<serde_json::Value>(&ran.out).unwrap()["events"].as_u64()
+    };
+    let Some(with_long_pause) = events("100s") else { return };
+    assert!(with_long_pause < events("1s").unwrap() + 20_000, "{with_long_pause} events");
 }
 
 fn each_generated_workload_fails_a_store_that_forgets() {

@@ -115,6 +115,10 @@ impl RunArgs {
                 let story =
                     select::story(stories, &story).map_err(|error| self.explain_unknown_story(error))?;
                 let seed = seed.or(default_seed).ok_or_else(|| self.name.missing_seed_error())?;
+                // The commands without a default seed only examine an earlier run, which has warned already.
+                if default_seed.is_some() {
+                    select::warn_of_missing_editions(&[story]);
+                }
                 let request = RunRequest::new(story.name(), seed, bug.as_deref());
                 SelectedRun { request, file: None, source: InputSource::default() }
             }

@@ -15,6 +15,7 @@ mod invariant;
 mod library;
 mod log_lines;
 mod member;
+pub(crate) mod misfits;
 mod run;
 pub(crate) mod run_history;
 mod settings;

@@ -186,6 +186,9 @@ impl ClusterTest {
             let nodes = servers.iter().map(|server| server.id()).collect();
             watch_lines(stage, nodes, monitors.clone(), *leader_line);
         }
+        if !weather.has_faults() {
+            stage.without_faults();
+        }
         let plan = PhasePlan { expects_faults: weather.has_faults(), ..plan };
         let (tally, last_errors) = (SharedTally::default(), Rc::<RefCell<Vec<LastError>>>::default());
         let errors = last_errors.clone();

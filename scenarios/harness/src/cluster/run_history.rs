@@ -14,6 +14,7 @@ use stormglass_sim::activity::{Phase, count_operation};
 use stormglass_sim::trace;
 
 use super::engine::{Purpose, ReplyEffect, ReplyTally};
+use super::misfits::MisfitAnswers;
 use crate::Stage;
 use crate::history::access::{Verb, accesses, canonical, is_refusal};
 use crate::history::{CheckRules, Decision, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
@@ -32,6 +33,7 @@ pub struct RunHistory {
     pub rules: CheckRules,
     checker: Option<Checker>,
     pub answers: Rc<RefCell<ReplyTally>>,
+    pub misfits: Rc<MisfitAnswers>,
     /// The operations that the checker gets. It also numbers the clients of both recorders.
     checked: RefCell<Recorder>,
     /// The probes that only the trace shows.
@@ -75,6 +77,7 @@ impl RunHistory {
             rules,
             checker,
             answers,
+            misfits: MisfitAnswers::open(stage),
             checked: RefCell::default(),
             unchecked: RefCell::default(),
             latest: RefCell::default(),
@@ -136,6 +139,10 @@ impl RunHistory {
             };
             self.answers.borrow_mut().answer(&answered.f, effect, world.activity(|activity| activity.phase));
         }
+        if call.purpose != Purpose::Workload && self.answers.borrow().rare.contains(&&*answered.f) {
+            self.stage.context().evidence.note_probed_operation(&answered.f);
+        }
+        self.misfits.note_valid(&answered.f);
         self.recorder(call.purpose).borrow_mut().end(call.index, answered, world.now());
         self.latest.borrow_mut().insert(self.client_of(call), LatestCall { call, text });
         self.trace_end(call, "return");

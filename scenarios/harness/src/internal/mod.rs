@@ -74,6 +74,7 @@ pub mod recovery {
 
 /// The recording, checking and export of histories.
 pub mod history {
+    pub use crate::cluster::misfits::Misfit;
     pub use crate::cluster::run_history::*;
     pub use crate::history::*;
     pub use crate::workloads::checking::*;

@@ -28,6 +28,12 @@ pub(crate) struct UsageCounts {
     /// The runs in which each kind of operation was answered.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) operations: BTreeMap<String, u64>,
+    /// Why some run could not draw a value, by the dimension and the value.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) excluded_conditions: BTreeMap<String, BTreeMap<String, String>>,
+    /// Whether some run has passed without a fault, although its story has not asked for that.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) passed_without_faults: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +54,17 @@ impl UsageCounts {
     pub(crate) fn add(&mut self, other: &Self) {
         add_values(&mut self.settings, &other.settings);
         add_values(&mut self.conditions, &other.conditions);
+        self.passed_without_faults |= other.passed_without_faults;
+        for (dimension, values) in &other.excluded_conditions {
+            let reasons = self.excluded_conditions.entry(dimension.clone()).or_default();
+            for (value, reason) in values {
+                // Keeping the least reason makes the sum independent of the order of the runs.
+                let kept = reasons.entry(value.clone()).or_insert_with(|| reason.clone());
+                if *reason < *kept {
+                    kept.clone_from(reason);
+                }
+            }
+        }
         for (sums, counts) in [
             (&mut self.faults, &other.faults),
             (&mut self.actions, &other.actions),

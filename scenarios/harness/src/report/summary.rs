@@ -113,6 +113,19 @@ impl Overview<'_> {
             let lines: String = items.iter().map(|item| line(&item.to_string(), 2)).collect();
             return format!("never tested:\n{lines}");
         }
+        // A condition has a line of its own, since it comes with a reason.
+        let (conditions, items): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.reason.is_some());
+        let mut text = String::new();
+        for item in conditions {
+            let described = match (&item.reason, self.stories.len()) {
+                (Some(reason), 1) => format!("{}, because {reason}", item.title()),
+                _ => item.to_string(),
+            };
+            text += &line(&format!("never drawn: {described}"), 0);
+        }
+        if items.is_empty() {
+            return text;
+        }
         // This is `None` unless every item is an assertion.
         let assertions: Option<Vec<_>> =
             items.iter().map(|item| Some(format!("\"{}\"", item.assertion()?))).collect();
@@ -121,7 +134,7 @@ impl Overview<'_> {
             (_, 0 | 1) => ("never tested: ", items.iter().map(|item| item.title()).collect()),
             _ => ("never tested: ", items.iter().map(|item| item.to_string()).collect()),
         };
-        line(&first_that_fit(label, &names, WIDTH).replace('\n', " "), 0)
+        text + &line(&first_that_fit(label, &names, WIDTH).replace('\n', " "), 0)
     }
 
     /// Suggests a line of the `--known` file for each failure that it does not list.

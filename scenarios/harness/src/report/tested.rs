@@ -23,6 +23,9 @@ const MAX_ERROR_LINE: usize = 160;
 /// The maximum number of servers whose requests are printed.
 const MAX_SERVERS: usize = 7;
 
+const NO_FAULTS: &str = "no fault was injected; add `[faults]` or a storm, or declare that none is wanted \
+                         with `kinds = []` or `stage.without_faults()`";
+
 /// Formats all details and warnings as indented lines.
 pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
     indented(detail_lines(tested).into_iter().chain(warning_lines(tested, runs)))
@@ -164,7 +167,10 @@ fn listed(counts: &BTreeMap<String, u64>, suffix: &dyn Fn(u64) -> String) -> std
 pub(crate) fn notes(tested: &Tested, runs: u64) -> Vec<String> {
     // A note about one run must not read as one about the campaign.
     let share = |count: u64| if runs > 1 { format!(" (in {count} of {runs} runs)") } else { String::new() };
-    listed(&tested.notes, &share).collect()
+    // If a story has asked for faults, a line about the runs that tested nothing says why it got none.
+    let lacks_faults =
+        tested.exercised.passed_without_faults && tested.faults.is_empty() && tested.nothing.is_empty();
+    listed(&tested.notes, &share).chain(lacks_faults.then(|| NO_FAULTS.to_owned())).collect()
 }
 
 /// Returns what users should know although it changes no verdict: notes, exits that no fault explains, and

@@ -65,6 +65,12 @@ impl EndedRun<'_> {
         collected.examination.suspicions.clients = collected.facts.client_roles();
         let extent = self.extent();
         let exercised = exercised::of(context, &collected.facts, &activity);
+        // A Rust story without servers, such as a test of threads, may have nothing for a fault to strike.
+        let lacks_faults = activity.faults.is_empty()
+            && story.is_of_user()
+            && (story.profile() == StoryKind::StoryFile || collected.facts.has_servers)
+            && !collected.facts.wants_no_faults
+            && !context.is_rehearsal();
         let mut conclusion = verdict::conclude(RunRecord {
             extent,
             evidence: std::mem::take(&mut collected.facts),
@@ -80,6 +86,7 @@ impl EndedRun<'_> {
         tested.exercised = exercised;
         tested.exits.extend(excused_panics.iter().cloned().map(once));
         tested.excused_exits.extend(excused_panics.into_iter().map(once));
+        tested.exercised.passed_without_faults = lacks_faults && conclusion.verdict == Verdict::Holds;
         tested.absent = executables.absent.into_iter().map(|absent| once(absent.feature)).collect_by_insert();
         tested.file_systems.extend(file_system.map(|model| once(model.name().to_owned())));
         tested.notes.extend(executables.throttled.iter().map(|node| once(limits::throttle_note(node))));

@@ -5,7 +5,7 @@ use stormglass_sim::activity::Activity;
 
 use crate::outcome::UsageCounts;
 use crate::outcome::verdict::Evidence;
-use crate::story::context::RunContext;
+use crate::story::context::{ExcludedCondition, RunContext};
 use crate::support::{Kind, Occurs};
 use crate::weather::disk_fault;
 
@@ -24,6 +24,10 @@ pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity)
     for drawn in context.conditions.all() {
         let counts = usage.conditions.entry(drawn.dimension().name().into()).or_default();
         counts.entry(drawn.name().into()).or_default().runs = 1;
+    }
+    for ExcludedCondition { condition, reason } in context.conditions.excluded() {
+        let reasons = usage.excluded_conditions.entry(condition.dimension().name().into()).or_default();
+        reasons.insert(condition.name().into(), reason);
     }
     for &kind in &context.faults.log().enabled {
         usage.faults.insert(kind.written(), has_struck(kind, &context.faults.log().struck, activity).into());

@@ -5,6 +5,8 @@ use stormglass_sim::Sim;
 use stormglass_sim::fs::FileSystem;
 
 use super::Story;
+use crate::outcome::StoryKind;
+use crate::support::printable;
 use crate::support::versions::Edition;
 
 #[derive(Clone, Debug, Default)]
@@ -12,6 +14,8 @@ pub(crate) struct StoryRules {
     pub(crate) edition: Edition,
     /// Whether the story is a `#[story]` or runs under `check`.
     pub(crate) is_test: bool,
+    /// Whether Stormglass has built the story, so that the user cannot act on advice about its edition or its faults.
+    pub(crate) is_built_in: bool,
     /// A caught panic is allowed if its message or source location contains one of these texts.
     pub(crate) supervised_panics: Vec<&'static str>,
 }
@@ -38,7 +42,7 @@ impl StoryRules {
 }
 
 impl Story {
-    /// Sets the edition of the rules. The default is 1, and new stories should use 3.
+    /// Sets the edition of the rules. New stories should use 3. A story without one has edition 1, and gets a warning.
     ///
     /// In edition 2 a run fails if any task or thread panics, a main function returns an error or
     /// exits with a code other than 0, or a client does not finish. An async main function gets the
@@ -63,10 +67,33 @@ impl Story {
         self
     }
 
+    /// Marks a story that the user cannot edit.
+    #[doc(hidden)]
+    pub fn built_in(mut self) -> Story {
+        self.rules.is_built_in = true;
+        self
+    }
+
+    /// Returns whether the user has written the story. `exec` and `maelstrom` build theirs from options.
+    pub(crate) fn is_of_user(&self) -> bool {
+        !self.rules.is_built_in && matches!(self.profile(), StoryKind::Linked | StoryKind::StoryFile)
+    }
+
     /// Allows the panics whose message or source location contains one of these texts, as long as
     /// the program or its runtime catches them. The empty text allows all such panics.
     pub fn supervised_panics(mut self, texts: impl IntoIterator<Item = &'static str>) -> Story {
         self.rules.supervised_panics.extend(texts);
         self
     }
+}
+
+/// Returns one line about the stories that name no edition, if there are any.
+pub(crate) fn edition_warning(stories: &[&Story]) -> Option<String> {
+    let mut lacking = stories.iter().filter(|story| story.is_of_user() && !story.rules.edition.is_named);
+    let first = printable(lacking.next()?.name());
+    let subject = match lacking.count() {
+        0 => format!("{first} sets"),
+        others => format!("{first} and {others} more set"),
+    };
+    Some(format!("{subject} no `edition`; the default is 1, which tests far less than 3"))
 }

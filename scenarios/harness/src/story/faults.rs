@@ -23,6 +23,11 @@ impl Stage {
         self.context.faults.inject(strikes, servers, clients).await;
     }
 
+    /// Declares that the story has no faults on purpose. Otherwise a story with servers warns if it passes without any.
+    pub fn without_faults(&self) {
+        self.context.evidence.note_no_faults_wanted();
+    }
+
     /// Tells the storm how to find the leader, which is a preferred target of faults. If `find` returns `None`, the
     /// server that has sent most to the others in the last second counts as the leader.
     pub fn find_leader_by<F: Future<Output = Option<NodeId>> + 'static>(

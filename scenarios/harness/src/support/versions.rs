@@ -133,6 +133,8 @@ pub(crate) fn original_format(stored: u32, mut take_marker: impl FnMut(&str) -> 
 /// could fail a correct, existing test needs a new one.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Edition {
+    /// The test names its edition. Otherwise it has edition 1, and gets a warning.
+    pub(crate) is_named: bool,
     /// Caught panics, errors and unfinished client processes are failures instead of warnings.
     pub(crate) fails_on_errors: bool,
     /// The story waits for client processes to finish, and for servers to recover.
@@ -166,6 +168,7 @@ impl Edition {
             return Err(format!("there is no edition {number}; the editions are 1, 2 and 3"));
         }
         Ok(Self {
+            is_named: true,
             fails_on_errors: number >= 2,
             awaits_programs: number >= 2,
             has_fault_strategies: number >= 2,

@@ -15,16 +15,18 @@ mod generator;
 pub(super) mod weights;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_check::CheckSpec;
 use stormglass_check::printed::{
-    Decoder, Described, Fields, Line, Role, error_text, looks_like_answer, with_answer,
+    Decoder, Described, Fields, Line, Role, error_text, looks_like_answer, requested_steps, with_answer,
 };
 use stormglass_harness::internal::cluster::{CatchUp, OpMeter, Purpose};
-use stormglass_harness::internal::history::{CheckVerdict, Checker, OpenCall, RunHistory, attempt_of};
+use stormglass_harness::internal::history::{
+    CheckVerdict, Checker, Misfit, OpenCall, RunHistory, attempt_of,
+};
 use stormglass_harness::internal::recovery::{Attempt, RequestClass};
 use stormglass_harness::internal::workloads::store::rare_operations;
 use stormglass_harness::internal::{Failure, printable};
@@ -54,6 +56,8 @@ pub(super) struct Log {
     pub(super) meter: Rc<OpMeter>,
     clients: RefCell<BTreeMap<String, Client>>,
     catch_up: CatchUp,
+    /// The steps of all transactions that were called.
+    transactions: RefCell<BTreeSet<String>>,
 }
 
 #[derive(Default)]
@@ -98,6 +102,7 @@ impl Log {
             meter,
             clients: RefCell::default(),
             catch_up: CatchUp::default(),
+            transactions: RefCell::default(),
         }
     }
 
@@ -131,9 +136,16 @@ impl Log {
 
     /// Ends the run because of an invalid line.
     pub(super) fn reject(&self, node: &str, line: &[u8], why: &str) {
-        let witness =
-            format!("{}\n{node} printed: {}", printable(why), shown(&line[..line.len().min(SHOWN)]));
-        self.stage.context().evidence.end(Verdict::Broken, invalid(&witness));
+        self.stage.context().evidence.end(Verdict::Broken, invalid_line(node, line, why));
+    }
+
+    /// Records that `line` is no answer to the call, which therefore stays unanswered.
+    pub(super) fn reject_answer(&self, node: &str, open: &Open, line: &[u8], why: &str) -> Attempt {
+        let call = self.decoder.call(&open.fields);
+        let text = format!("{node} called `{}`, and got: {}", printable(&call.text), shown_start(line));
+        let mistake = invalid_line(node, line, why);
+        self.history.misfits.add(Misfit { operation: call.operation.f, text, mistake });
+        Attempt { error: Some("the answer does not fit the call".to_owned()), ..self.abandon(open) }
     }
 
     /// Records a line, which the program on `node` has completed with its `write`th write.
@@ -173,13 +185,17 @@ impl Log {
             }
             (_, false) if fields.contains_key("op") => {
                 let open = self.call(&name, fields, Some(client.latest), Purpose::Workload);
-                count(self.end(open, role, Fields::new())?);
+                count(self.end(&open, role, Fields::new())?);
             }
             _ => {
                 let open = client.open.take();
                 let open = open
                     .ok_or("an answer without a call: print the operation before its request is sent, too")?;
-                count(self.end(open, role, fields)?);
+                // The run continues, since a later line may show that threads share the name of a client.
+                count(
+                    self.end(&open, role, fields)
+                        .unwrap_or_else(|why| self.reject_answer(node, &open, line, &why)),
+                );
             }
         }
         client.latest = self.history.timestamp();
@@ -189,6 +205,7 @@ impl Log {
     /// Records a call that is made now, or was made `since` an earlier time.
     pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>, purpose: Purpose) -> Open {
         let Described { operation, text } = self.decoder.call(&fields);
+        self.transactions.borrow_mut().extend(requested_steps(&fields));
         Open { call: self.history.call(client, operation, text, since, purpose), fields }
     }
 
@@ -202,9 +219,16 @@ impl Log {
         self.history.attempt(open.call)
     }
 
-    /// Records the end of a call.
-    pub(super) fn end(&self, open: Open, role: Role, answer: Fields) -> Result<Attempt, String> {
-        let fields = with_answer(open.fields, answer)?;
+    /// Records the end of a call. Fails if the answer does not fit it.
+    pub(super) fn end(&self, open: &Open, role: Role, answer: Fields) -> Result<Attempt, String> {
+        let fields = with_answer(open.fields.clone(), answer)?;
+        // A client may spell the steps differently in its answer, so only those of another call are a sure mistake.
+        if let (Some(asked), Some(answered)) = (requested_steps(&open.fields), requested_steps(&fields))
+            && asked != answered
+            && self.transactions.borrow().contains(&answered)
+        {
+            return Err("expected the steps of the transaction that was called".to_owned());
+        }
         match role {
             Role::Failure => self.history.fail(open.call),
             Role::Answer => {
@@ -215,6 +239,14 @@ impl Log {
         }
         Ok(self.history.attempt(open.call))
     }
+}
+
+fn shown_start(line: &[u8]) -> String {
+    shown(&line[..line.len().min(SHOWN)])
+}
+
+fn invalid_line(node: &str, line: &[u8], why: &str) -> Violation {
+    invalid(&format!("{}\n{node} printed: {}", printable(why), shown_start(line)))
 }
 
 fn invalid(why: &str) -> Violation {

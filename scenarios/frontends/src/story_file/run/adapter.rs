@@ -29,6 +29,9 @@ use crate::output;
 use crate::story_file::member::Member;
 use crate::story_file::operations::{Generator, Log, generator, object_of};
 
+/// The least time between two looks at a paused adapter. The timeout of a call that is to be abandoned may be zero.
+const PAUSE_POLL: Duration = Duration::from_millis(100);
+
 /// What the adapters of a run share.
 pub(super) struct Workload {
     pub(super) driver: Rc<Driver>,
@@ -162,6 +165,9 @@ impl cluster::Adapter for Adapter {
         let Some(Performed { attempt, line }) = performed else {
             return ProbeEnd { ending: OpEnding::Failed, step: None };
         };
+        if let (Operation::Own(name), true) = (operation, attempt.ending.is_answer()) {
+            run.stage.context().evidence.note_probed_operation(name);
+        }
         match probe.server.as_ref().and_then(|name| run.world.id(name)) {
             Some(server) => self.log().meter.add_request(self.host, server, &attempt),
             None => self.count(&attempt),
@@ -321,19 +327,31 @@ impl Adapter {
                 line: None,
             });
         };
-        let ended = Line::answer(name, &line, operation).and_then(|parsed| {
+        let parsed = match Line::parse(name, &line, Role::Answer) {
+            Ok(parsed) => parsed,
+            // An adapter need not work with other arguments than its story gives it.
+            Err(_) if directed.is_some() => return None,
+            Err(why) => {
+                log.reject(name, &line, &why);
+                return None;
+            }
+        };
+        let ended = parsed.check_answer(operation).and_then(|()| {
             let (role, error) = (parsed.role, error_of(&parsed, &line));
             let fields = self.run.setup.weights.recorded_end(operation, parsed.fields);
+            let attempt = world.as_node(self.host, || log.end(&open, role, fields.clone()))?;
             if role == Role::Answer && directed.is_none() {
                 self.workload.generator.borrow_mut().note_reply(name, operation, &fields);
             }
-            Ok(Attempt { error, ..world.as_node(self.host, || log.end(open, role, fields))? })
+            Ok(Attempt { error, ..attempt })
         });
-        // An adapter need not work with other arguments than its story gives it.
-        if let (Err(why), None) = (&ended, directed) {
-            log.reject(name, &line, why);
-        }
-        Some(Performed { attempt: ended.ok()?, line: Some(line) })
+        let attempt = match ended {
+            Ok(attempt) => attempt,
+            Err(_) if directed.is_some() => return None,
+            Err(why) => log.reject_answer(name, &open, &line, &why),
+        };
+        log.history.misfits.end_run_if_decided();
+        Some(Performed { attempt, line: Some(line) })
     }
 
     /// Performs a custom operation from the `[workload]` table.
@@ -419,6 +437,7 @@ impl Adapter {
         let world = self.run.world;
         let mut was_paused = false;
         let line = loop {
+            let limit = if was_paused { limit.max(PAUSE_POLL) } else { limit };
             if let Ok(line) = timeout(limit, self.lines.recv()).await {
                 break line.flatten();
             }

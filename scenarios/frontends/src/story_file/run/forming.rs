@@ -27,12 +27,24 @@ struct EarlyFaults {
 
 /// Returns whether some seeds of a story may have faults before the storm.
 pub(super) fn allows_early_faults(setup: &Setup) -> bool {
-    let has_setup = setup.clients.iter().any(|client| client.phase == Phase::Setup);
-    setup.storm.as_ref().is_some_and(|storm| storm.may_begin_early)
+    setup.storm.is_some()
         && !setup.conditions.contains(&SeedCondition::FormedCluster)
-        && setup.application.is_empty()
-        && setup.nodes.iter().chain(&setup.clients).all(|member| member.announces == Announces::No)
-        && (has_setup || can_repeat_first_start(setup))
+        && obstacle_to_early_faults(setup).is_none()
+}
+
+fn obstacle_to_early_faults(setup: &Setup) -> Option<&'static str> {
+    let has_setup = setup.clients.iter().any(|client| client.phase == Phase::Setup);
+    if setup.storm.as_ref().is_some_and(|storm| !storm.may_begin_early) {
+        Some("`after` says when the faults begin")
+    } else if !setup.application.is_empty() {
+        Some("the story tests an `application`")
+    } else if setup.nodes.iter().chain(&setup.clients).any(|member| member.announces != Announces::No) {
+        Some("a program announces the end of the setup")
+    } else if !has_setup && !can_repeat_first_start(setup) {
+        Some("there is no setup client, and a node has `setup` or an image, or none has `ready`")
+    } else {
+        None
+    }
 }
 
 /// Returns whether the first start of the nodes is like any other, and is awaited. A `setup` command or the entrypoint
@@ -67,7 +79,15 @@ impl Run {
     }
 
     fn early_faults(&self, nodes: &[Rc<Node>]) -> Option<EarlyFaults> {
-        let storm = self.setup.storm.as_ref().filter(|_| allows_early_faults(self.setup))?;
+        let storm = self.setup.storm.as_ref()?;
+        // A story without random faults has no conditions to miss.
+        if storm.kinds.is_empty() || !storm.sequence.is_empty() {
+            return None;
+        }
+        if !allows_early_faults(self.setup) {
+            self.stage.context().conditions.skip_forming(obstacle_to_early_faults(self.setup)?);
+            return None;
+        }
         let weather = storm.weather(Default::default());
         let targets = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.member.is_job);
         let early = EarlyFaults { weather, servers: targets.map(|node| node.id).collect() };

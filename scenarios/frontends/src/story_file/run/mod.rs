@@ -89,6 +89,9 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
         for condition in &setup.conditions {
             stage.context().conditions.fix(*condition);
         }
+        if setup.storm.as_ref().is_some_and(|storm| storm.kinds.is_empty()) {
+            stage.without_faults();
+        }
         let meter = Rc::new(OpMeter::new(&stage, setup.strictness.policy()));
         let log =
             setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check, &setup.weights, meter.clone())));

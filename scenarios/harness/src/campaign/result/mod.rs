@@ -65,7 +65,7 @@ fn conclude(plan: &CampaignPlan, stories: &mut [StoryTally]) -> Verdict {
         tally.add_warnings(plan.bug.is_some());
         // Another shard may reach the missed assertions.
         if plan.is_whole() {
-            tally.warn_of_missed_assertions();
+            tally.warn_of_missed_assertions(plan.bug.is_some());
         }
     }
     let worst = stories.iter().map(StoryTally::verdict).max().unwrap_or(Verdict::Holds);

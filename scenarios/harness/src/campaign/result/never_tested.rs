@@ -1,6 +1,7 @@
 //! Lists what no run of a campaign has exercised, such as a kind of fault or a function, for its reports.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
@@ -18,6 +19,7 @@ const MAX_NAME: usize = 200;
 #[serde(rename_all = "lowercase")]
 enum UntestedKind {
     Setting,
+    Condition,
     Fault,
     Action,
     Operation,
@@ -32,6 +34,9 @@ pub(crate) struct UntestedItem {
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     story: Option<String>,
+    /// Why no seed could draw a condition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<String>,
     /// The file, line and size of a function.
     #[serde(flatten)]
     source: Option<SourceRange>,
@@ -49,6 +54,7 @@ impl UntestedItem {
         let name = &self.name;
         match self.kind {
             UntestedKind::Setting => format!("setting {name}"),
+            UntestedKind::Condition => format!("condition {name}"),
             UntestedKind::Fault => format!("fault {name}"),
             UntestedKind::Action => format!("action {name}"),
             UntestedKind::Operation => format!("operation {name}"),
@@ -70,6 +76,9 @@ impl fmt::Display for UntestedItem {
         if let Some(story) = &self.story {
             write!(f, " ({story})")?;
         }
+        if let Some(reason) = &self.reason {
+            write!(f, ", because {reason}")?;
+        }
         let Some(SourceRange { file, line, lines }) = &self.source else { return Ok(()) };
         write!(f, " ({} at {file}:{line})", counted((*lines).into(), "line"))
     }
@@ -83,6 +92,7 @@ impl CampaignResult {
             kind: UntestedKind::Assertion,
             name: name.clone(),
             story: None,
+            reason: None,
             source: None,
         });
         of_stories.chain(unreached).chain(self.coverage.iter().flat_map(largest_functions)).collect()
@@ -91,12 +101,31 @@ impl CampaignResult {
 
 /// Lists what the story could have exercised, but has a count of 0.
 fn of_story(tally: &StoryTally) -> Vec<UntestedItem> {
-    let item = |kind, name| UntestedItem { kind, name, story: Some(tally.story.clone()), source: None };
+    let item = |kind, name| UntestedItem {
+        kind,
+        name,
+        story: Some(tally.story.clone()),
+        reason: None,
+        source: None,
+    };
     let exercised = &tally.tested.exercised;
     let mut items = Vec::new();
     for (name, values) in &exercised.settings {
         let unused = values.iter().filter(|(_, counts)| counts.runs == 0);
         items.extend(unused.map(|(value, _)| item(UntestedKind::Setting, format!("{name} = {value}"))));
+    }
+    for (dimension, reasons) in &exercised.excluded_conditions {
+        let drawn = exercised.conditions.get(dimension);
+        let mut values_by_reason: BTreeMap<&String, Vec<&str>> = BTreeMap::new();
+        for (value, reason) in reasons {
+            if drawn.is_none_or(|drawn| !drawn.contains_key(value)) {
+                values_by_reason.entry(reason).or_default().push(value);
+            }
+        }
+        for (reason, values) in values_by_reason {
+            let name = format!("{dimension} = {}", values.join(" or "));
+            items.push(UntestedItem { reason: Some(reason.clone()), ..item(UntestedKind::Condition, name) });
+        }
     }
     // A cluster test also declares an assertion for each action and operation that must succeed at least once. These
     // are in `tested.missed`, and are left out so that nothing is listed twice.
@@ -121,6 +150,7 @@ fn largest_functions(coverage: &SourceCoverage) -> Vec<UntestedItem> {
             kind: UntestedKind::Function,
             name: format!("{name:.MAX_NAME$}"),
             story: None,
+            reason: None,
             source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
         }));
     }

@@ -32,6 +32,9 @@ const MAX_INCONCLUSIVE_PERCENT: u64 = 2;
 /// The minimum number of runs for that percentage to apply.
 const MIN_RUNS_FOR_PERCENTAGE: u64 = 100;
 
+/// An operation or action that works in the rehearsal may fail in this many runs by bad luck, without any success.
+const MAX_UNLUCKY_RUNS: u64 = 20;
+
 /// The sum of all runs of one story. A *signature key* is the text that identifies a distinct failure.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoryTally {
@@ -321,11 +324,17 @@ impl StoryTally {
     }
 
     /// Warns of the events that a cluster test or the programs of a story file have declared and never reached.
-    pub(crate) fn warn_of_missed_assertions(&mut self) {
+    pub(crate) fn warn_of_missed_assertions(&mut self, has_planted_bug: bool) {
         let is_file =
             self.profile.unwrap_or_else(|| StoryKind::of_stored_name(&self.story)).is_loaded_from_file();
         // A story file must reach all its events. A cluster test lists the required ones that it lacks in `missed`.
-        let is_required = |event| is_file || self.tested.missed.contains_key(event);
+        let is_required = |event| match self.tested.missed.get(event) {
+            // The rehearsal has no planted bug, so it says nothing about the runs with one.
+            Some(runs) => {
+                has_planted_bug || *runs > MAX_UNLUCKY_RUNS || !self.rehearsal.events.contains(event)
+            }
+            None => is_file,
+        };
         for (event, _) in self.seen.iter().filter(|(event, times)| **times == 0 && is_required(*event)) {
             self.warnings.push(format!("never seen in {} runs: {}", self.runs, printable(event)));
         }

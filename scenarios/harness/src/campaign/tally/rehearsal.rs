@@ -1,5 +1,7 @@
 //! Decides from a story's rehearsal, its run without faults, whether it can be tested, and what to warn about.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::{KnownFailures, RunRequest, StoryTally};
@@ -12,7 +14,7 @@ use crate::story::Story;
 const FIRST_RUNS: u64 = 3;
 const FIRST_RUNS_WITH_SETTINGS: u64 = 12;
 
-/// The result of a rehearsal. It is empty if all went well.
+/// The result of a rehearsal. It has only `events` if all went well.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct RehearsalSummary {
@@ -25,6 +27,9 @@ pub(crate) struct RehearsalSummary {
     /// The number of runs after which to give up. It is set only if the rehearsal got stuck.
     max_runs: Option<u64>,
     warnings: Vec<String>,
+    /// The events that it has reached, such as the success of an action.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) events: BTreeSet<String>,
 }
 
 /// Returns whether a story may be a cluster test. For a Rust story, only a run can tell.
@@ -57,6 +62,12 @@ impl RehearsalSummary {
             prevents_pass: has_failed && report.is_strict && run.verdict == Verdict::Safety,
             max_runs: (has_failed && is_stuck).then_some(max_runs),
             warnings: report.warnings.clone(),
+            events: run
+                .seen
+                .iter()
+                .filter(|(_, times)| **times > 0)
+                .map(|(event, _)| event.clone())
+                .collect(),
         }
     }
 }

@@ -16,6 +16,27 @@ fn held(seed: u64) -> RunResult {
 }
 
 #[test]
+fn what_works_in_the_rehearsal_may_be_missed_by_a_short_campaign() {
+    let verdict = |works_in_rehearsal: bool, runs: u64, has_planted_bug: bool| {
+        let event = || "it succeeds".to_owned();
+        let mut tally = StoryTally::new(&story());
+        tally.rehearsal.events.extend(works_in_rehearsal.then(event));
+        let mut run = held(1);
+        run.seen.insert(event(), 0);
+        run.tested.missed.insert(event(), 1);
+        for _ in 0..runs {
+            tally.count(&run);
+        }
+        tally.warn_of_missed_assertions(has_planted_bug);
+        tally.verdict()
+    };
+    assert_eq!(verdict(true, MAX_UNLUCKY_RUNS, false), Verdict::Holds);
+    assert_eq!(verdict(true, MAX_UNLUCKY_RUNS + 1, false), Verdict::Undecided);
+    assert_eq!(verdict(false, 1, false), Verdict::Undecided);
+    assert_eq!(verdict(true, 1, true), Verdict::Undecided);
+}
+
+#[test]
 fn runs_with_one_signature_are_one_failure() {
     let mut tally = StoryTally::new(&story());
     assert!(tally.count(&failed(9, "key 4 is lost")).is_new);

@@ -12,6 +12,7 @@ use crate::faults::actions::{ActionEnd, ActionFailure, RunningAction};
 use crate::faults::membership::MemberStatus;
 use crate::faults::plan::LATE;
 use crate::outcome::{Verdict, Violation};
+use crate::story::context::RunEvidence;
 use crate::support::{printable, span};
 
 const POLL: Duration = Duration::from_millis(50);
@@ -156,7 +157,7 @@ impl Phases {
         for (name, counts) in &actions.counts {
             if counts.ok + counts.failed > 0 {
                 let note = (counts.ok == 0).then(|| format!("the action `{name}` never succeeded"));
-                self.require_once(format!("the action `{name}` succeeds"), note);
+                self.require_once(RunEvidence::event_of_success(name), note);
             } else if !actions.all.get(name).is_some_and(|action| action.is_endless) {
                 // It may stop its own node on purpose.
                 self.evidence.note(format!("the action `{name}` was never seen to end"));

@@ -5,6 +5,7 @@ use stormglass_sim::activity::Phase;
 use super::recovery::has_struck;
 use super::{ClusterFrontEnd, Participants, Phases};
 use crate::outcome::MissingEvidence;
+use crate::story::context::RunEvidence;
 
 impl Phases {
     /// Records the end of the clients in a test without a final phase, and whether it came before the first fault.
@@ -23,7 +24,7 @@ impl Phases {
     /// Requires a rare operation to succeed once per campaign, since all of its few attempts in one run may time out.
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
         self.evidence.note_operation_kind(name, is_answered);
-        let event = format!("the operation `{name}` is answered");
+        let event = RunEvidence::event_of_answer(name);
         self.require_once(event, (!is_answered).then(|| format!("no `{name}` of the workload was answered")));
     }
 

@@ -71,7 +71,10 @@ impl Phases {
         let outcome =
             timeout(limit, (trial.action.perform)(server, limit)).await.unwrap_or(ActionEnd::TimedOut);
         match &outcome {
-            ActionEnd::Done => trial.successes += 1,
+            ActionEnd::Done => {
+                trial.successes += 1;
+                self.evidence.note_probed_action(&trial.name);
+            }
             // A refusal says less than an earlier error, so keep that.
             ActionEnd::Refused if trial.last_error.is_some() => {}
             _ => trial.last_error = Some(format!("{} {}", self.world.name(server), outcome.describe())),

@@ -9,10 +9,11 @@ use stormglass_sim::guard::unguarded;
 use super::{Classify, OpHistory, OperationClass};
 use crate::cluster::VALID;
 use crate::cluster::engine::{OpEnding, Purpose};
+use crate::cluster::misfits::Misfit;
 use crate::cluster::run_history::{OpenCall, RunHistory, attempt_of};
 use crate::recovery::{Attempt, DataAccess};
 use crate::workloads::codec::Codec;
-use crate::{Call, Stage};
+use crate::{Call, Stage, Violation};
 
 impl OperationClass {
     pub(crate) fn of(request: &Operation) -> OperationClass {
@@ -66,7 +67,7 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
     }
 
     fn answer(&self, Call(index): Call, op: &Op, reply: Reply, purpose: Purpose) -> OpEnding {
-        unguarded(|| match self.codec.answered(op, &reply) {
+        let record = || match self.codec.answered(op, &reply) {
             Ok(answered) => {
                 let call = OpenCall { index, purpose };
                 self.history.answer(call, answered, self.codec.describe(op, Some(&reply)));
@@ -77,9 +78,18 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
             }
             Err(expected) => {
                 let witness = format!("the reply to `{}` must be {expected}", self.codec.describe(op, None));
-                self.stage.context().evidence.end_broken(VALID, witness);
+                self.history.misfits.add(Misfit {
+                    operation: self.codec.request(op).f,
+                    mistake: Violation::new("harness", VALID, &witness),
+                    text: witness,
+                });
                 OpEnding::Unknown
             }
+        };
+        unguarded(|| {
+            let ending = record();
+            self.history.misfits.end_run_if_decided();
+            ending
         })
     }
 

@@ -42,6 +42,10 @@ pub(crate) struct Evidence {
     pub(crate) longest_stall: Duration,
     /// Whether the story asks for faults.
     pub(crate) expects_faults: bool,
+    /// Whether the story says that it has no faults on purpose.
+    pub(crate) wants_no_faults: bool,
+    /// Whether a node of a Rust story has listened, or has been given a role.
+    pub(crate) has_servers: bool,
     /// The time at which the clients finished their work. Servers may shut down after that.
     pub(crate) clients_finished_at: Option<Duration>,
     /// The time from which the servers were watched for minutes, in a seed that does so.

@@ -43,10 +43,10 @@ function eventRows(story) {
   return story.seen.map(([event, times]) => [story.name, event, times, perRun(times, story.runs)]);
 }
 
-function untestedRow({ kind, name, story, file, line, lines }) {
+function untestedRow({ kind, name, story, reason, file, line, lines }) {
   const why = { setting: 'no run had this value', fault: 'enabled, but never struck', action: 'never succeeded', operation: 'never answered', assertion: 'never reached, or never true' };
   const place = file ? element('span', { title: file }, `${file.split('/').slice(-2).join('/')}:${line}`) : story || '';
-  return [kind, name, why[kind] || `${plural(lines, 'line')} that never ran`, place];
+  return [kind, name, reason || why[kind] || `${plural(lines, 'line')} that never ran`, place];
 }
 
 function fill(id, title, ...content) {

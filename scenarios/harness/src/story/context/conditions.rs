@@ -23,6 +23,15 @@ pub struct SeedConditions {
     fixed: RefCell<BTreeMap<Dimension, Condition>>,
     /// The values of this run so far, which its result names.
     drawn: RefCell<BTreeMap<Dimension, Condition>>,
+    excluded: RefCell<Vec<ExcludedCondition>>,
+}
+
+/// A value that the story does not allow this run to have.
+#[derive(Clone)]
+pub(crate) struct ExcludedCondition {
+    pub(crate) condition: Condition,
+    /// A clause that follows "because".
+    pub(crate) reason: String,
 }
 
 /// What a dimension's draw depends on, besides the seed.
@@ -51,7 +60,14 @@ fn assigned(dimension: Dimension, seed: u64, has_single_server: bool) -> Conditi
 
 impl SeedConditions {
     pub(super) fn new(world: World, setup: Rc<RunSetup>, evidence: Rc<RunEvidence>) -> Self {
-        Self { world, setup, evidence, fixed: RefCell::default(), drawn: RefCell::default() }
+        Self {
+            world,
+            setup,
+            evidence,
+            fixed: RefCell::default(),
+            drawn: RefCell::default(),
+            excluded: RefCell::default(),
+        }
     }
 
     /// Gives every seed this value.
@@ -94,8 +110,56 @@ impl SeedConditions {
             let drawn = values[stream.preset_below(values.len() as u64, index.unwrap_or(0) as u64) as usize];
             if Some(drawn) == inputs.excluded { values[0] } else { drawn }
         });
+        self.excluded.borrow_mut().retain(|skipped| skipped.condition.dimension() != dimension);
+        if let Some(excluded) = inputs.excluded {
+            self.exclude(excluded, "the clients have a `rate`, or the story checks `progress`");
+        }
         self.settle(condition);
         condition
+    }
+
+    /// Draws a dimension, unless there is an `obstacle`, which is recorded as the reason.
+    pub(crate) fn draw_unless(&self, obstacle: Option<&str>, dimension: Dimension, inputs: ConditionInputs) {
+        match obstacle {
+            Some(reason) => self.skip(dimension, reason),
+            None => _ = self.draw(dimension, inputs),
+        }
+    }
+
+    /// Records why no fault can strike while the cluster forms.
+    pub fn skip_forming(&self, reason: &str) {
+        self.skip(Dimension::Start, reason);
+    }
+
+    /// Records why this run can only have the plain value of a dimension, unless it draws that earlier or later.
+    pub(crate) fn skip(&self, dimension: Dimension, reason: &str) {
+        if self.drawn.borrow().contains_key(&dimension) {
+            return;
+        }
+        for condition in dimension.values().into_iter().skip(1) {
+            self.exclude(condition, reason);
+        }
+    }
+
+    /// Records why this run cannot have a value.
+    pub(crate) fn exclude(&self, condition: Condition, reason: &str) {
+        let is_new = self.excluded.borrow().iter().all(|earlier| earlier.condition != condition);
+        if is_new && self.are_drawn() {
+            self.excluded.borrow_mut().push(ExcludedCondition { condition, reason: reason.to_owned() });
+        }
+    }
+
+    /// Returns the values that the run could not have, without those that the user has ruled out by choosing another.
+    pub(crate) fn excluded(&self) -> Vec<ExcludedCondition> {
+        let mut excluded = self.excluded.borrow().clone();
+        excluded.retain(|ExcludedCondition { condition, .. }| {
+            let dimension = condition.dimension();
+            let demanded = demanded(dimension, &self.setup.options.settings).and_then(Result::ok);
+            demanded
+                .or(self.fixed.borrow().get(&dimension).copied())
+                .is_none_or(|chosen| chosen == *condition)
+        });
+        excluded
     }
 
     /// Gives the run this value, whatever it has drawn or would draw.

@@ -21,6 +21,10 @@ impl RunContext {
         }
         let world = self.world;
         let rules = &self.setup.story;
+        let is_server = |node| self.clients.has_listened(node) || self.clients.has_role(node);
+        if !rules.is_built_in && world.all_nodes().any(is_server) {
+            self.evidence.note_servers();
+        }
         // Only a plain `Story` of edition 1 whose nodes are all native records none of them.
         let is_recorded =
             rules.tracks_native_nodes() || world.all_nodes().any(|node| !self.clients.is_native(node));

@@ -23,7 +23,7 @@ use stormglass_sim::World;
 
 use self::clients::ClientTracker;
 use self::conditions::SeedConditions;
-pub(crate) use self::conditions::{ConditionInputs, planned_condition};
+pub(crate) use self::conditions::{ConditionInputs, ExcludedCondition, planned_condition};
 pub(crate) use self::evidence::RunEvidence;
 pub(crate) use self::faults::{FaultControl, added_events};
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};

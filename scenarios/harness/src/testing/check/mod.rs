@@ -73,7 +73,7 @@ where
 {
     let mut story = Story::new("check", "the test passes", move |stage| test(stage.world())).limit(LIMIT);
     story.function_path = std::any::type_name::<F>();
-    story.check(seeds);
+    story.built_in().check(seeds);
 }
 
 impl Story {
@@ -90,6 +90,7 @@ impl Story {
         let run = |seed, mode| run_once(&story, seed, mode);
         // A re-executed test program does what its parent asks for. Otherwise the seeds run here.
         let result = rerun::follow_request(&call, &run).unwrap_or_else(|| {
+            tally::warn_of_missing_edition(self);
             let progress = CheckProgress { seeds: seeds.or_from_environment(), tally: StoryTally::new(self) };
             check_all(&call, progress, &run)
         });

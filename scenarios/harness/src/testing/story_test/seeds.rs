@@ -21,7 +21,7 @@ use crate::outcome::RunResult;
 use crate::story::Story;
 use crate::support::{CommandError, Stopwatch, print_note, printable};
 use crate::testing::seeds::{Seeds, is_replay};
-use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
+use crate::testing::tally::{conclude, fails_test, print_summary, warn_of_missing_edition, why_undecided};
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
@@ -38,6 +38,7 @@ pub(super) enum TestResult {
 
 /// Runs a story until it fails: its saved findings, its rehearsal, its seeds, and then runs similar to the findings.
 pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, CommandError> {
+    warn_of_missing_edition(story);
     let began = Stopwatch::start();
     let mut pool = settings.limits.pool(cores());
     let known = KnownFailures::default().with_those_of(story);

@@ -74,6 +74,14 @@ impl RunEvidence {
         self.facts().expects_faults = expects_faults;
     }
 
+    pub(in crate::story) fn note_no_faults_wanted(&self) {
+        self.facts().wants_no_faults = true;
+    }
+
+    pub(in crate::story) fn note_servers(&self) {
+        self.facts().has_servers = true;
+    }
+
     /// Keeps the programs' last lines, to explain an undecided run. Each follows a line break.
     pub fn set_last_output(&self, lines: String) {
         self.facts().last_output = lines;
@@ -125,6 +133,27 @@ impl RunEvidence {
 
     pub(crate) fn note_operation_kind(&self, name: &str, is_answered: bool) {
         *self.facts().operations.entry(name.to_owned()).or_default() |= is_answered;
+    }
+
+    /// Notes that a probe has shown a rare operation to work, so that it is only bad luck if the workload's few
+    /// attempts all fail.
+    pub fn note_probed_operation(&self, name: &str) {
+        self.count_event(&Self::event_of_answer(name), 1);
+    }
+
+    /// Returns the event that some run of a campaign must have for a rare operation.
+    pub(crate) fn event_of_answer(name: &str) -> String {
+        format!("the operation `{name}` is answered")
+    }
+
+    /// Notes that a probe has shown an action to work.
+    pub(crate) fn note_probed_action(&self, name: &str) {
+        self.count_event(&Self::event_of_success(name), 1);
+    }
+
+    /// Returns the event that some run of a campaign must have for an action.
+    pub(crate) fn event_of_success(name: &str) -> String {
+        format!("the action `{name}` succeeds")
     }
 
     /// Notes that this run lacks an event which some run of the campaign must have.

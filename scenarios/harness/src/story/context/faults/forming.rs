@@ -32,6 +32,7 @@ impl FaultControl {
     pub fn draws_early_faults(&self, weather: Weather) -> bool {
         let is_possible = !weather.in_edition(self.setup.story.edition).allowed(KINDS).is_empty();
         if !is_possible || !self.conditions.are_drawn() {
+            self.conditions.skip(Dimension::Start, "none of the kinds of faults suits it");
             return false;
         }
         // The seeds that continue from one boot snapshot cannot differ before it.

@@ -42,6 +42,9 @@ impl FaultControl {
             let (world, topology) = (self.world, &self.topology(servers, clients));
             let edition = self.setup.story.edition;
             let weather = weather.in_edition(edition);
+            if !weather.has_faults() {
+                self.evidence.note_no_faults_wanted();
+            }
             let actions = &self.with(|storm| storm.actions.all.keys().cloned().collect::<Vec<_>>());
             let mut inputs = PlanInputs {
                 world,
@@ -87,30 +90,49 @@ impl FaultControl {
             return None;
         }
         let facts = ConditionInputs { has_single_server: topology.servers.len() == 1, excluded: None };
+        let conditions = &self.conditions;
         // An application has strategies of its own, which decide about the pace and the network.
-        if dependencies.is_empty() {
-            if StormPlan::allows_rare_faults(weather)
-                && !weather.every_kind
-                && !weather.may_outlast_clients
-                && !self.setup.options.strategy.is_chosen()
-            {
-                self.conditions.draw(Dimension::FaultPace, facts);
-            }
-            if weather.has(Kind::Links) && !checks_progress {
-                self.conditions.draw(Dimension::Network, facts);
-            }
-        }
+        let application = (!dependencies.is_empty()).then_some("the story tests an `application`");
         // The check `progress` needs clients that keep trying.
-        if *checks_progress {
+        let progress = checks_progress.then_some("the story checks `progress`");
+        conditions.draw_unless(
+            application.or(self.obstacle_to_rare_faults(weather)),
+            Dimension::FaultPace,
+            facts,
+        );
+        let no_links = (!weather.has(Kind::Links)).then_some("the faults do not include `links`");
+        conditions.draw_unless(application.or(progress).or(no_links), Dimension::Network, facts);
+        let own_work = (!has_workload).then_some("the clients perform no generated operations");
+        conditions.draw_unless(progress.or(own_work), Dimension::Cancellation, facts);
+        // Clients that can vary their load draw it at their first step, which withdraws this.
+        conditions.skip(
+            Dimension::Load,
+            "the clients have a pace or a model of their own, or the workload is steady",
+        );
+        let obstacle = match progress {
+            Some(reason) => Some(reason.to_owned()),
+            None if conditions.set_by_user(Dimension::TimeScale).is_some() => None,
+            None if !weather.may_stretch => Some("the story sets the length of its storm".to_owned()),
+            None => self.obstacle_to_idle_periods(&topology.clients),
+        };
+        if let Some(reason) = obstacle {
+            conditions.skip(Dimension::TimeScale, &reason);
             return None;
         }
-        if *has_workload {
-            self.conditions.draw(Dimension::Cancellation, facts);
-        }
-        let may_stretch = weather.may_stretch && self.are_clients_paced(&topology.clients)
-            || self.conditions.set_by_user(Dimension::TimeScale).is_some();
         let (_, longest_storm) = weather.lasts;
-        if may_stretch { self.draw_time_scale(longest_storm, facts).await } else { None }
+        self.draw_time_scale(longest_storm, facts).await
+    }
+
+    fn obstacle_to_rare_faults(&self, weather: &Weather) -> Option<&'static str> {
+        if !StormPlan::allows_rare_faults(weather) {
+            Some("none of the kinds of faults suits it")
+        } else if weather.every_kind {
+            Some("every kind of fault must strike in each run")
+        } else if weather.may_outlast_clients {
+            Some("the clients may finish before the storm ends")
+        } else {
+            self.setup.options.strategy.is_chosen().then_some("--strategy chooses the faults")
+        }
     }
 
     /// Draws the plan of a storm. A script or faults from a finding, which the run's options hold, replace it.

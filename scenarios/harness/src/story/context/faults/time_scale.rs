@@ -11,6 +11,7 @@ use stormglass_sim::time::sleep;
 
 use super::FaultControl;
 use crate::faults::idle::IdlePeriods;
+use crate::outcome::verdict::ProgramState;
 use crate::story::context::ConditionInputs;
 use crate::support::RandomStream;
 use crate::weather::conditions::{Condition, Dimension};
@@ -62,12 +63,16 @@ impl FaultControl {
         self.paced_clients.borrow_mut().extend(clients);
     }
 
-    /// Returns whether the storm has clients, and all of them rest during idle periods. One with its own pace would see
-    /// outages of minutes, and might give up.
-    pub(super) fn are_clients_paced(&self, of_storm: &[NodeId]) -> bool {
-        let paced = self.paced_clients.borrow();
-        !paced.is_empty()
-            && self.clients.client_nodes().chain(of_storm.iter().copied()).all(|node| paced.contains(&node))
+    /// Returns why the storm cannot have idle periods. All running clients must rest during them, since one with its
+    /// own pace would see outages of minutes, and might give up.
+    pub(super) fn obstacle_to_idle_periods(&self, of_storm: &[NodeId]) -> Option<String> {
+        if self.paced_clients.borrow().is_empty() {
+            return Some("a client has a pace of its own, or the workload is steady".to_owned());
+        }
+        let is_running = |node: &NodeId| self.clients.program_state(*node) == ProgramState::Running;
+        let mut running = self.clients.client_nodes().chain(of_storm.iter().copied()).filter(is_running);
+        let unpaced = running.find(|node| !self.paced_clients.borrow().contains(node))?;
+        Some(format!("the client {} has a pace of its own", self.world.name(unpaced)))
     }
 
     /// Keeps the clients idle for a moment, and returns the events of an idle second.
@@ -125,6 +130,9 @@ impl FaultControl {
     pub(super) async fn stretch_time(&self, wanted: WantedScale) -> Infallible {
         let scale = self.affordable_scale(&wanted, self.events_of_next_second().await);
         self.conditions.settle(scale);
+        if scale != wanted.scale {
+            self.conditions.exclude(wanted.scale, "it would cost too many events or too much virtual time");
+        }
         let (idle, length) = (self.idle_periods(), SECOND * (scale.time_factor() - 1));
         while !length.is_zero() {
             let period = idle.begin(self.world);
