@@ -43,7 +43,10 @@ pub(super) struct Directory {
 }
 
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "most inodes are files, and a box would cost each access a step")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "most inodes are files, and a box would cost each access a step"
+)]
 pub(super) enum Kind {
     File(Pages),
     Directory(Directory),

@@ -27,8 +27,13 @@ impl Phases {
     /// Draws whether this run watches. Call it after the servers have had their recovery time, which shows their cost.
     pub(super) fn draws_watch(&self) -> bool {
         let context = self.stage.context();
-        let has_time = self.world.now() + RESERVE <= context.setup.time_limit;
-        if !self.plan.expects_faults || !has_time {
+        if !self.plan.expects_faults {
+            return false;
+        }
+        if self.world.now() + RESERVE > context.setup.time_limit {
+            context
+                .conditions
+                .skip(Dimension::Watch, "too little is left of the story's limit of virtual time");
             return false;
         }
         let is_wanted =
@@ -43,6 +48,7 @@ impl Phases {
         let is_affordable = RandomStream::Weather("watch price").open(self.world).below(cost) < allowance;
         if !is_affordable {
             context.conditions.settle(Condition::BriefWatch);
+            context.conditions.exclude(Condition::LongWatch, "it would cost too many events");
         }
         is_affordable
     }
