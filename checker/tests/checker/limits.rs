@@ -1,6 +1,5 @@
 //! Tests of the limits of the search: long, wide, hard and malformed histories.
 
-use std::time::Duration;
 use stormglass_checker::models::kv::{self, Kv};
 use stormglass_checker::models::queue::{self, Queue};
 use stormglass_checker::models::register::{Input, Output, Register};
