@@ -37,7 +37,7 @@ async fn call(value: &str) -> io::Result<Option<String>> {
     Ok(Some(value.to_owned()).filter(|value| !value.is_empty()))
 }
 
-#[stormglass::story(seeds = 60, from = 0, shrink = "10m")]
+#[stormglass::story(seeds = 60, from = 2, shrink = "10m")]
 #[ignore = "part of other tests"]
 async fn a_put_is_durable(stage: Stage) {
     let syncs_folder = std::env::var_os("SYNCS_FOLDER").is_some();
