@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use stormglass_sim::time::sleep;
 
-use super::{Examiner, Participants, Phases, watch};
+use super::{Examiner, Participants, Phases};
 use crate::outcome::{Confidence, Health, LoadSample, MissingEvidence, RequestClass};
 use crate::recovery::{OpCategory, Probe, ProbeOp, WantedOp};
 use crate::support::SmallRng;
@@ -50,48 +50,29 @@ impl Phases {
         if !context.edition().compares_load || !context.switches().samples_load || is_damaged {
             return Health::NoEvidence;
         }
-        if self.pass.lists_suspicions {
-            let samples = examiner.samples_with_errors().await;
-            self.evidence.suspicions().load.extend(samples);
-        }
         let doubted = self.pass.awaited.iter().flat_map(|baseline| &baseline.load);
-        let (sparse, dense): (Vec<_>, Vec<_>) =
-            doubted.partition(|before| before.class == RequestClass::Sparse);
-        for before in dense {
+        for before in doubted.filter(|before| before.class != RequestClass::Sparse) {
             if self.await_fewer_errors(examiner, before, self.world.now()).await == Health::Broken {
                 return Health::Broken;
             }
         }
-        if !is_watched {
-            return Health::Healthy;
+        // A second pass looks again, since the first may have had no working client with which to see the errors.
+        if self.pass.lists_suspicions || self.pass.awaited.is_some() {
+            let samples = examiner.samples_with_errors().await;
+            self.evidence.suspicions().load.extend(samples);
         }
-        let (began, mut samples) = (self.world.now(), Vec::new());
-        self.watch(participants, async || {
-            samples.push(examiner.sample(&RequestClass::Sparse, watch::REQUESTS).await)
-        })
-        .await;
-        // A single error is common, as when a server has closed an idle connection. But it may also be the first of a
-        // lasting outage, so everything is probed again.
-        let has_errors = samples.iter().any(|sample| sample.failures > 0);
-        self.evidence.suspicions().load.extend(samples.into_iter().filter(|sample| sample.failures > 1));
-        let health = if has_errors { self.probe_again(examiner).await } else { Health::Healthy };
-        match sparse.first() {
-            Some(before) if health == Health::Healthy => {
-                self.await_fewer_errors(examiner, before, began).await
-            }
-            _ => health,
-        }
+        if is_watched { self.watch_with_requests(participants, examiner).await } else { Health::Healthy }
     }
 
     /// Finds the clients that work now, since a role may have moved, and records any outage.
-    async fn probe_again(&self, examiner: &Examiner<'_>) -> Health {
+    pub(super) async fn probe_again(&self, examiner: &Examiner<'_>) -> Health {
         self.expect_recovery();
         examiner.check_recovery(self.plan.strictness, self.recovery_timeout()).await
     }
 
     /// Takes samples until one has no more errors than `before`. Records an outage if none has by the deadline, which
     /// counts from the time `since`.
-    async fn await_fewer_errors(
+    pub(super) async fn await_fewer_errors(
         &self,
         examiner: &Examiner<'_>,
         before: &LoadSample,
@@ -199,7 +180,7 @@ impl Examiner<'_> {
     }
 
     /// Sends requests of one class through the clients that have recovered.
-    async fn sample(&self, class: &RequestClass, size: u64) -> LoadSample {
+    pub(super) async fn sample(&self, class: &RequestClass, size: u64) -> LoadSample {
         let clients = self.availability.borrow().recovered_clients(class);
         let empty = self.availability.borrow().in_context(LoadSample::new(class.clone()));
         let category = self.availability.borrow().category_of(class);
@@ -216,20 +197,6 @@ impl Examiner<'_> {
             self.send(&clients, &wanted, size).await;
         }
         self.availability.borrow_mut().load.sample.take().expect("only one sample is taken at a time")
-    }
-
-    /// Sends plain reads and writes at random intervals. Final reads may follow, so the writes prefer new keys.
-    async fn send_sparsely(&self, writers: &[String], count: u64) {
-        let mut rng = SmallRng(self.stage.world().now().as_nanos() as u64);
-        let readers = self.availability.borrow().recovered_clients(&RequestClass::Read(String::new()));
-        for _ in 0..count {
-            sleep(watch::GAP * rng.below(2000) as u32 / 1000).await;
-            let (clients, task) =
-                if rng.percent(50) { (writers, ProbeOp::Write) } else { (&readers[..], ProbeOp::Read) };
-            if let Some(index) = rng.below(u64::MAX).checked_rem(clients.len() as u64) {
-                (self.perform)(Probe::new(clients[index as usize].clone(), task)).await;
-            }
-        }
     }
 
     /// Sends `count` operations of the workload, one at a time. Returns `false` if it has none that is wanted.

@@ -29,11 +29,12 @@ mod read_back;
 mod recovery;
 mod rehearsal;
 mod repetition;
+mod second_leader;
 mod state_trials;
 mod strictness;
 mod watch;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
@@ -109,8 +110,7 @@ pub struct Phases {
     storm_ended_at: Cell<Option<Duration>>,
     /// For each server, the number of messages that it had received when the storm ended.
     received_in_storm: RefCell<Vec<u64>>,
-    /// The events of a second in which no client works.
-    idle_events: Cell<u64>,
+    idle_cost: OnceCell<watch::IdleCost>,
 }
 
 impl Phases {
@@ -148,7 +148,7 @@ impl Phases {
             last_lines,
             storm_ended_at: Cell::default(),
             received_in_storm: RefCell::default(),
-            idle_events: Cell::default(),
+            idle_cost: OnceCell::new(),
         })
     }
 

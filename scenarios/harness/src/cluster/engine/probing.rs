@@ -14,7 +14,7 @@ use super::read_back::Ending;
 use super::{ClusterFrontEnd, Driver, Examiner, Participants, Phases, Server, StartedClient};
 use crate::outcome::{Baseline, Capability, Health, MissingEvidence, RequestKind, WorkingShare};
 use crate::recovery::{
-    OpCategory, Outage, PROBE_TIMEOUT, PartialOutages, Participant, Probe, ProbeDepth, ProbeOp, ProbeScope,
+    OpCategory, Outage, PROBE_TIMEOUT, PartialOutages, Participant, ProbeDepth, ProbeScope,
 };
 
 const POLL: Duration = Duration::from_millis(250);
@@ -47,35 +47,6 @@ impl Ending<'_> {
             health = phases.compare_load(participants, &examiner, is_watched).await;
         }
         health
-    }
-
-    /// Returns a write for each server or client, if only some of them can write without faults.
-    pub(super) fn writers_with_roles(&self) -> Vec<Probe> {
-        let (context, scope) =
-            (self.phases.stage.context(), self.phases.scope(self.front_end, ProbeLog::InTrace));
-        let has_roles = |through: fn(RequestKind) -> Capability| {
-            let writes = through(RequestKind::Write);
-            let surveyed = self.phases.meter.with(|availability| availability.baseline.share_of(&writes));
-            context.conditions.are_drawn()
-                && context.setup.role_counts.share_of(&writes).or(surveyed) == Some(WorkingShare::Only(1))
-        };
-        let write = |participant: &Participant| Probe::new(participant.client.clone(), ProbeOp::Write);
-        if has_roles(Capability::Servers) {
-            let servers = scope.servers.iter().filter(|server| server.depth >= ProbeDepth::Writes);
-            servers.map(|server| Probe { server: Some(server.name.clone()), ..write(server) }).collect()
-        } else if has_roles(Capability::Clients) {
-            scope.clients.iter().map(write).collect()
-        } else {
-            Vec::new()
-        }
-    }
-
-    /// Looks for a second leader, which acknowledges writes and keeps them to itself. Unlike the probes of followers,
-    /// these writes get their full timeout and enter the history, so that the next final reads miss them.
-    pub(super) async fn write_through_each(&self) {
-        for probe in self.writers_with_roles() {
-            self.driver.probe(probe, ProbeLog::InHistory).await;
-        }
     }
 
     /// Waits until as many servers answer as before. This is the readiness test of servers that have no other.

@@ -39,14 +39,6 @@ impl Phases {
         if self.evidence.has_failed_node() { Err(NodeFailed) } else { Ok(()) }
     }
 
-    /// Lets time pass, and measures what that costs. If the time is zero, the whole run so far has to tell.
-    async fn idle_for(&self, time: Duration) {
-        let (earlier_events, measured) =
-            if time.is_zero() { (0, self.world.now()) } else { (self.world.events(), time) };
-        sleep(time).await;
-        self.idle_events.set(((self.world.events() - earlier_events) as f64 / measured.as_secs_f64()) as u64);
-    }
-
     pub(super) async fn wait_until_ready_again(&self, participants: &Participants) {
         self.wait_until_ready(&participants.servers, "the nodes are ready again after the storm").await;
     }

@@ -7,8 +7,9 @@
 //! | a server is stuck that has stayed up after a disk error | the repetition itself | restarts that server |
 //! | the run fails, and faults have struck during its setup | a rehearsal cannot repeat the setup | has no such faults |
 //!
-//! Each repetition may have the doubts above it again, so a seed has at most eight passes. All choices here follow from
-//! the request and the results so far, so caching rehearsals changes no result.
+//! Each repetition may have the doubts above it again, so a seed has at most eight passes, and four more for each class
+//! of requests whose errors only a waiting pass has seen. All choices here follow from the request and the results so
+//! far, so caching rehearsals changes no result.
 
 use std::collections::BTreeMap;
 
@@ -110,9 +111,7 @@ impl RehearsalCache {
         if is_final(&first, &excuses_of(&first, None)) {
             return first;
         }
-        let has_new_failure = evidence_of(&first).any(|failure| !first.rules.knows(failure));
-        let load =
-            if has_new_failure { Vec::new() } else { self.load_in_doubt(request, &mut first, perform) };
+        let load = self.load_in_doubt(request, &mut first, perform);
         let baseline = match self.doubted_baseline(request, &first, perform) {
             Some(baseline) => baseline,
             None if load.is_empty() => return first,
@@ -122,32 +121,46 @@ impl RehearsalCache {
                 Some(Baseline { measurements: Vec::new(), ..shared })
             }
         };
-        let excuses = excuses_of(&first, baseline.as_ref());
+        let mut excuses = excuses_of(&first, baseline.as_ref());
         if is_final(&first, &excuses) {
             return first;
         }
-        let pass = match baseline {
-            Some(baseline) => RunPass::Second(Baseline { load, ..baseline }),
-            None => {
-                first.warn_of_outage(NO_BASELINE);
-                RunPass::Only
-            }
+        let repeat = |pass| {
+            announce(request, "the run starts again, and now waits for all that works without faults");
+            RunRequest { pass, may_branch: false, ..request.clone() }
         };
-        announce(request, "the run starts again, and now waits for all that works without faults");
-        let second = perform(&RunRequest { pass, may_branch: false, ..request.clone() });
-        merge(first, second, &excuses)
+        let Some(mut baseline) = baseline else {
+            first.warn_of_outage(NO_BASELINE);
+            return merge(first, perform(&repeat(RunPass::Only)), &excuses);
+        };
+        baseline.load = load;
+        loop {
+            let mut second = perform(&repeat(RunPass::Second(baseline.clone())));
+            // This pass has dealt with the classes that it was given, but may have found errors of others.
+            let is_new = |after: &LoadSample| baseline.load.iter().all(|before| before.class != after.class);
+            second.examination.suspicions.load.retain(is_new);
+            let further = self.load_in_doubt(request, &mut second, perform);
+            first = merge(first, second, &std::mem::take(&mut excuses));
+            if further.is_empty() {
+                return first;
+            }
+            baseline.load.extend(further);
+        }
     }
 
-    /// Returns a sample without faults for each class of requests that seems to have more errors in the first pass.
+    /// Returns a sample without faults for each class of requests that seems to have more errors in a pass.
     fn load_in_doubt(
         &mut self,
         request: &RunRequest,
-        first: &mut RunResult,
+        run: &mut RunResult,
         perform: PerformRun<'_>,
     ) -> Vec<LoadSample> {
+        if is_final(run, &[]) {
+            return Vec::new();
+        }
         let mut measure = |seed, classes, warm_up| {
             let pass = RunPass::Experiment(Experiment::Load { classes, warm_up });
-            self.rehearse(&rehearsal_request(request, &first.settings, seed, pass), perform)
+            self.rehearse(&rehearsal_request(request, &run.settings, seed, pass), perform)
                 .unwrap_or_default()
                 .load
         };
@@ -155,7 +168,7 @@ impl RehearsalCache {
             let before = rehearsed.iter().find(|before| before.class == after.class);
             before.map_or(Health::NoEvidence, |before| after.compared_with(before, Confidence::Hint))
         };
-        let mut samples = first.examination.suspicions.load.clone();
+        let mut samples = run.examination.suspicions.load.clone();
         samples.retain(|after| {
             judge(after, &measure(REHEARSAL_SEED, vec![after.class.clone()], 0)) != Health::Healthy
         });
@@ -169,7 +182,7 @@ impl RehearsalCache {
         }
         let mut own = measure(request.seed, classes, 2 * earlier);
         if samples.iter().any(|after| judge(after, &own) == Health::NoEvidence) {
-            first.warn_of_outage(NO_BASELINE);
+            run.warn_of_outage(NO_BASELINE);
         }
         samples.retain(|after| judge(after, &own) == Health::Broken);
         own.retain(|before| samples.iter().any(|after| after.class == before.class));

@@ -157,7 +157,11 @@ fn no_failure_or_outage_vanishes_without_a_printed_excuse() {
         let last = passes.last().unwrap();
         assert_eq!(last.digest, merged.digest, "case {case}");
         assert!(merged.failures.first().is_none_or(|failure| has(last, failure)), "case {case}");
-        assert!(passes.len() <= 8 + 1 && rehearsals <= 17, "case {case}: {} and {rehearsals}", passes.len());
+        assert!(
+            passes.len() <= 8 + 4 + 1 && rehearsals <= 17,
+            "case {case}: {} and {rehearsals}",
+            passes.len()
+        );
         most_passes = most_passes.max(passes.len());
     }
     assert!(
