@@ -314,7 +314,7 @@ fn a_library_is_opened_again_only_if_it_does_not_resume() {
         let tally = campaign("poisoned", &[&format!("--setting=resumes={resumes}")]);
         let notes = tally["tested"]["notes"].to_string();
         assert_eq!(tally["holds"], 24, "{tally}");
-        assert_eq!(notes.contains("only after the simulated operator's restart"), is_restarted, "{notes}");
+        assert_eq!(notes.contains("only a restart cured"), is_restarted, "{notes}");
     }
 }
 
@@ -345,7 +345,7 @@ async fn stuck(stage: Stage) {
 #[test]
 fn the_restart_of_a_stuck_server_is_named() {
     let notes = campaign("stuck", &[])["tested"]["notes"].to_string();
-    assert!(notes.contains("n1 stayed up after a disk error"), "{notes}");
+    assert!(notes.contains("only a restart cured n1"), "{notes}");
 }
 
 /// The server panics at a disk error, which is as good as exiting. It must be running again after the storm.

@@ -74,8 +74,8 @@ impl Excuse {
 /// Returns the warning about a live server that the simulated operator had to restart.
 pub(crate) fn restart_warning(server: &str) -> String {
     format!(
-        "{server} stayed up after a disk error, but worked again only after the simulated operator's restart; to \
-         fail on this, turn the `operator` off"
+        "only a restart cured {server}, which had stayed up after a disk error; if it must recover by itself, turn \
+         the simulated `operator` off"
     )
 }
 

@@ -10,7 +10,7 @@ const FAILED_SYNC: &str =
 const EARLY_CRASHES: &str = "kinds = ['crashes']\nstorm = '1s'\n[conditions]\nstart = 'forming'\n\
      [[client]]\nname = 'schema'\nphase = 'setup'\nrun = ['./store', 'set-up', '{address of db}']";
 
-const RESTART_WARNING: &str = "warning: db stayed up after a disk error, but worked again only after the";
+const RESTART_WARNING: &str = "warning: only a restart cured db";
 const EXCUSE: &str = "excused: db ended with";
 
 /// One store under fixed faults.

@@ -135,7 +135,7 @@ fn no_failure_or_outage_vanishes_without_a_printed_excuse() {
             }
             excused += 1;
             let is_of_ending = warns("the rehearsal fails too") || warns("a repetition of the action");
-            let is_of_refusal = warns("final checks ran before") || warns("operator's restart");
+            let is_of_refusal = warns("final checks ran before") || warns("only a restart cured");
             let is_excused = match &failure.identity {
                 FailureSignature::History { .. } => setup_is_excused,
                 FailureSignature::Stall { .. } => setup_is_excused || is_of_ending || is_of_refusal,
