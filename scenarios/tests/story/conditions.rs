@@ -145,7 +145,7 @@ fn what_the_test_has_set_is_binding() {
     let exercised = campaign("chosen", &[])["tested"]["exercised"].take();
     let keys = |table: &Value| table.as_object().unwrap().keys().cloned().collect::<Vec<_>>();
     assert_eq!(keys(&exercised["faults"]), ["crashes"]);
-    assert_eq!(keys(&exercised["conditions"]), ["cancellation", "fault-pace", "load", "start"]);
+    assert_eq!(keys(&exercised["conditions"]), ["cancellation", "fault-pace", "load", "start", "watch"]);
     assert_eq!(keys(&exercised["conditions"]["cancellation"]), ["off"]);
 }
 

@@ -33,8 +33,9 @@ pub struct Misfit {
 impl Misfit {
     fn as_failure_of_system(&self) -> Failure {
         let witness = format!(
-            "a client got the answer to another request\n{}\nother answers to `{}` fit, so the client knows their format",
-            self.text, self.operation
+            "a client got the answer to another request\n{}\nother answers to `{}` fit, so the client knows their format\n\
+             if it has only printed this one wrongly: {}",
+            self.text, self.operation, self.mistake.witness
         );
         let claim = "each answer belongs to its request";
         Failure::new(Verdict::Safety, Violation::new(ViolationKind::Claim.name(), claim, witness))

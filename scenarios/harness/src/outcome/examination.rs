@@ -179,10 +179,12 @@ pub(crate) struct Suspicions {
     /// Whether a fault struck while a setup client ran, so that the setup may be incomplete or done twice.
     pub(crate) has_disturbed_setup: bool,
     pub(crate) has_begun_final_checks: bool,
+    /// Whether the last probes have found everything working, so that no refusal explains a failed client.
+    pub(crate) has_seen_health: bool,
     /// The servers that have had a disk error, and still run.
     pub(crate) unrestarted: Vec<String>,
     pub(crate) is_storm_over: bool,
-    /// Whether the run ended after the storm of a story that makes its final reads itself.
+    /// Whether the run ended after the storm of a Rust story that makes its final reads itself.
     pub(crate) has_own_ending: bool,
     /// The roles of the client programs.
     pub(crate) clients: BTreeSet<String>,

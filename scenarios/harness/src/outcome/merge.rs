@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use super::{Failure, FailureSignature, RunResult, Severity, Verdict, ViolationKind};
+use super::{Failure, FailureSignature, RunResult, Severity, Verdict, ViolationKind, without_values};
 
 /// A reason why a correct system could have failed in an earlier execution. A control run is the proof of each.
 #[derive(Clone, Debug, PartialEq)]
@@ -53,17 +53,15 @@ impl Excuse {
                     .into()
             }
             Self::FailsWithoutFaultsToo => {
-                "a failure was excused: it followed requests to other servers than the clients would choose, and \
-                 the rehearsal fails too"
+                "requests went to other servers than the clients would choose, and with these the rehearsal fails too"
                     .into()
             }
             Self::ActionIsNotRepeatable(name) => format!(
-                "a failure was excused: it followed a repetition of the action `{name}`, which cannot be repeated \
-                 without faults either"
+                "the ending made a repetition of the action `{name}`, which fails without faults too"
             ),
             Self::ChecksRanTooEarly => {
-                "a failure was excused: the final checks ran before the system had recovered, and were repeated \
-                 later; `recovery` gives it more time"
+                "the final checks ran before the system had recovered, and were repeated later (`recovery` gives it \
+                 more time)"
                     .into()
             }
             Self::OnlyRestartCures(servers) => restart_warning(&servers.join(", ")),
@@ -71,11 +69,23 @@ impl Excuse {
     }
 }
 
+/// Names a failure in a warning. Values are left out, so that a campaign counts equal warnings together.
+fn describe(failure: &Failure) -> String {
+    match &failure.identity {
+        FailureSignature::Exit { role, code, origin } => {
+            let message = origin.message.as_ref().or(origin.last_line.as_ref());
+            let message = message.map(|text| format!(": {}", without_values(text))).unwrap_or_default();
+            format!("{role} ended with exit code {code}{message}")
+        }
+        _ => format!("a violation of \"{}\"", failure.violation.claim),
+    }
+}
+
 /// Returns the warning about a live server that the simulated operator had to restart.
 pub(crate) fn restart_warning(server: &str) -> String {
     format!(
-        "only a restart cured {server}, which had stayed up after a disk error; if it must recover by itself, turn \
-         the simulated `operator` off"
+        "only a restart cured {server}, which had stayed up after a disk error (if it must recover by itself, turn \
+         the simulated `operator` off)"
     )
 }
 
@@ -85,7 +95,9 @@ pub(crate) fn may_be_refusal(failure: &Failure, run: &RunResult) -> bool {
     let suspicions = &run.examination.suspicions;
     match &failure.identity {
         _ if matches!(failure.verdict, Verdict::Liveness | Verdict::Undecided) => true,
-        Exit { role, .. } | Test { role, .. } | Unexplained { role } => suspicions.clients.contains(role),
+        Exit { role, .. } | Test { role, .. } | Unexplained { role } => {
+            suspicions.clients.contains(role) && !suspicions.has_seen_health
+        }
         // Such a story gives up with a claim, or with an `unwrap` of its final read.
         Check { violation, .. } => {
             suspicions.has_own_ending
@@ -116,7 +128,7 @@ pub(crate) fn merge(earlier: RunResult, later: RunResult, excuses: &[Excuse]) ->
     let mut failures = later.failures.clone();
     for failure in evidence_of(&earlier).filter(|failure| !recurs(failure)) {
         match excuses.iter().find(|excuse| excuse.covers(failure, &earlier)) {
-            Some(excuse) => warnings.push(excuse.warning()),
+            Some(excuse) => warnings.push(format!("{}; excused: {}", excuse.warning(), describe(failure))),
             None => failures.push(failure.clone()),
         }
     }

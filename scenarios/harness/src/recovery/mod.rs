@@ -256,6 +256,11 @@ impl Availability {
         self.keys.keys().cloned().collect()
     }
 
+    /// Returns whether a server has acknowledged a write since the recovery.
+    pub(crate) fn has_written(&self, server: &Participant) -> bool {
+        self.attempts(&Capability::Servers(RequestKind::Write), server).has_recovered
+    }
+
     /// Returns whether the latest write has succeeded.
     pub fn is_writable(&self) -> bool {
         self.writes.works()

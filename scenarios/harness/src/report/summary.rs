@@ -116,7 +116,9 @@ impl Overview<'_> {
         // A condition has a line of its own, since it comes with a reason.
         let (conditions, items): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.reason.is_some());
         let mut text = String::new();
-        for item in conditions {
+        // The reasons qualify a pass. Next to a failure, they would only distract.
+        let has_failed = self.failures().any(|failure| failure.report.failure.verdict.is_failure());
+        for item in conditions.into_iter().filter(|_| !has_failed) {
             let described = match (&item.reason, self.stories.len()) {
                 (Some(reason), 1) => format!("{}, because {reason}", item.title()),
                 _ => item.to_string(),

@@ -77,6 +77,7 @@ pub(super) fn worse_never_passes() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    cell("forgets-late", CRASH).fuzz(&bench, "", 4).code(1).stdout("not linearizable");
     for faults in [CRASH, EARLY_CRASHES] {
         cell("none", faults).fuzz(&bench, "", 4).code(0);
     }
@@ -123,6 +124,11 @@ pub(super) fn the_operator_looks_before_acting() {
             .code(1)
             .stdout("SIGSEGV");
     }
+
+    // A restart also cures this hang, but the disk is not to blame for it.
+    let with_pause =
+        FAILED_SYNC.replace("}]", "}, { at = '4s', kind = 'pauses', nodes = ['db'], for = '5s' }]").leak();
+    fuzz(cell("wedges-in-a-pause-after-disk-error", with_pause)).code(2);
 
     let alone = format!("operator = false\n{FAILED_SYNC}").leak();
     fuzz(cell("heals-after-disk-error", alone)).code(0);

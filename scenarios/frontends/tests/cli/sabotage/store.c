@@ -198,15 +198,19 @@ static int is_silent(void) { return broken("never-answers") || broken_after_rest
 static int is_turned_away(void) {
     long key = !is_op("transfer") ? number("key") : number("from") == 2 ? 2 : number("to");
     static int requests;
+    static time_t answered_at;
     long uptime = time(NULL) - started_at;
     // After its restart, the store fails completely from the uptime FAILS_AFTER on.
     if (has_restarted && getenv("FAILS_AFTER") && uptime >= atol(getenv("FAILS_AFTER"))) return 1;
     if (broken_after_restart("every-fourth")) return ++requests % 4 == 0;
+    if (broken_after_restart("forgets-late") && uptime >= 40) count = 1;
+    if (broken("wedges-in-a-pause-after-disk-error") && answered_at && time(NULL) >= answered_at + 4) return 1;
+    answered_at = time(NULL);
     if (broken_after_restart("flaps")) return uptime % 60 >= 30;
     if (only_reads() || is_usurper()) return 0;
     if (broken("half-set-up")) return !access("half", F_OK);
     if (disk_failed_at && broken("refuses-after-disk-error")) return 1;
-    if (disk_failed_at && time(NULL) < disk_failed_at + 8) return 1;
+    if (disk_failed_at && time(NULL) < disk_failed_at + 8 && !broken("wedges-in-a-pause-after-disk-error")) return 1;
     if (disk_failed_at && broken("forgets-after-disk-error")) count = 1;
     disk_failed_at = 0;
     if (broken("write-once-key")) return is_primary && key == 2 && latest(key);

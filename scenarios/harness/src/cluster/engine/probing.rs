@@ -32,6 +32,7 @@ impl Ending<'_> {
             availability.may_refuse_writes = phases.may_refuse_writes(participants);
         });
         let scope = phases.scope(front_end, log);
+        phases.evidence.suspicions().has_seen_health = false;
         phases.evidence.suspicions().has_redirected |= scope.servers.iter().any(Participant::is_redirected);
         let examiner = phases.examiner(self.driver, scope, log);
         let mut health = examiner.check_recovery(phases.plan.strictness, phases.recovery_timeout()).await;
@@ -44,6 +45,8 @@ impl Ending<'_> {
             return Health::Broken;
         }
         if health == Health::Healthy {
+            let has_shortfalls = !phases.meter.with(|availability| availability.shortfalls()).is_empty();
+            phases.evidence.suspicions().has_seen_health = !has_shortfalls;
             health = phases.compare_load(participants, &examiner, is_watched).await;
         }
         health

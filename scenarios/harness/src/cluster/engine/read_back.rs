@@ -53,32 +53,27 @@ impl Ending<'_> {
             return Ok(());
         }
         let (restart, is_watched) = (self.take_restart(), self.phases.draws_watch());
-        // A fixed sequence of faults never ends with a restart, after which the reads are repeated anyway.
-        let may_read_twice =
-            is_watched || self.phases.plan.expects_faults && self.front_end.weather().is_none();
-        if let Some(restart) = restart {
+        // A fixed sequence of faults never ends with a restart, so it needs another reason to read twice.
+        let is_sequence = self.phases.plan.expects_faults && self.front_end.weather().is_none();
+        let needs_checked_probes = is_watched || is_sequence && self.has_one_writer();
+        if restart.is_some() || needs_checked_probes && self.front_end.is_history_valid() {
             self.reopen_history();
             // Probe before the restart, which would release a leaked lock.
-            let health = self.probe(ProbeLog::InHistory, false).await;
+            let health = self.probe(ProbeLog::InHistory, is_watched).await;
             if health != Health::Broken {
-                self.write_through_each().await;
-                self.restart(&restart).await?;
+                self.seek_second_leader().await;
+                if let Some(restart) = restart {
+                    self.restart(&restart).await?;
+                }
             }
             // The probes have written, so the history needs new final reads in any case.
             if self.recover_and_read().await? != Health::Healthy || health == Health::Broken {
                 return Ok(());
             }
-        } else if may_read_twice && !self.writers_with_roles().is_empty() && self.front_end.is_history_valid()
-        {
-            self.reopen_history();
-            self.write_through_each().await;
-            if self.recover_and_read().await? != Health::Healthy {
-                return Ok(());
-            }
         }
         // A probe may end the run, so close the history first.
         self.phases.set_history_complete(true);
-        self.probe(ProbeLog::InTrace, is_watched).await;
+        self.probe(ProbeLog::InTrace, false).await;
         Ok(())
     }
 
@@ -104,7 +99,7 @@ impl Ending<'_> {
     async fn probe_and_read(&self, is_watched: bool) -> Result<Health, NodeFailed> {
         self.phases.expect_recovery();
         let of_probes = self.probe(ProbeLog::InHistory, is_watched).await;
-        self.write_through_each().await;
+        self.seek_second_leader().await;
         let of_reads = self.recover_and_read().await?;
         Ok(if of_probes == Health::Broken { of_probes } else { of_reads })
     }

@@ -7,30 +7,40 @@ use crate::outcome::{Capability, RequestKind, WorkingShare};
 use crate::recovery::{Participant, Probe, ProbeDepth, ProbeOp};
 
 impl Ending<'_> {
-    /// Returns a write for each server or client, if only one of them can write without faults.
-    pub(super) fn writers_with_roles(&self) -> Vec<Probe> {
-        let (context, scope) =
-            (self.phases.stage.context(), self.phases.scope(self.front_end, ProbeLog::InTrace));
-        let has_roles = |through: fn(RequestKind) -> Capability| {
-            let writes = through(RequestKind::Write);
-            let surveyed = self.phases.meter.with(|availability| availability.baseline.share_of(&writes));
-            context.conditions.are_drawn()
-                && context.setup.role_counts.share_of(&writes).or(surveyed) == Some(WorkingShare::Only(1))
-        };
-        let write = |participant: &Participant| Probe::new(participant.client.clone(), ProbeOp::Write);
-        if has_roles(Capability::Servers) {
-            let servers = scope.servers.iter().filter(|server| server.depth >= ProbeDepth::Writes);
-            servers.map(|server| Probe { server: Some(server.name.clone()), ..write(server) }).collect()
-        } else if has_roles(Capability::Clients) {
-            scope.clients.iter().map(write).collect()
-        } else {
-            Vec::new()
-        }
+    /// Returns whether only one server or one client can write without faults. Only edition 3 makes use of that.
+    pub(super) fn has_one_writer(&self) -> bool {
+        self.is_only_writer(Capability::Servers) || self.is_only_writer(Capability::Clients)
     }
 
-    /// Sends those writes. Final reads must follow.
-    pub(super) async fn write_through_each(&self) {
-        for probe in self.writers_with_roles() {
+    fn is_only_writer(&self, through: fn(RequestKind) -> Capability) -> bool {
+        let (context, writes) = (self.phases.stage.context(), through(RequestKind::Write));
+        let surveyed = self.phases.meter.with(|availability| availability.baseline.share_of(&writes));
+        context.conditions.are_drawn()
+            && context.setup.role_counts.share_of(&writes).or(surveyed) == Some(WorkingShare::Only(1))
+    }
+
+    /// Sends a write through each client, and then to each server that has accepted none. Final reads must follow.
+    pub(super) async fn seek_second_leader(&self) {
+        if !self.has_one_writer() {
+            return;
+        }
+        let scope = self.phases.scope(self.front_end, ProbeLog::InTrace);
+        let write = |participant: &Participant| Probe::new(participant.client.clone(), ProbeOp::Write);
+        self.phases.expect_recovery();
+        for client in &scope.clients {
+            self.driver.probe(write(client), ProbeLog::InHistory).await;
+        }
+        // The leader gets no directed write. That comes from a second process of the adapter, which may reuse the
+        // number of a request, so that a correct leader would acknowledge and ignore it.
+        let leads =
+            |server: &Participant| self.phases.meter.with(|availability| availability.has_written(server));
+        if !self.is_only_writer(Capability::Servers) || !scope.servers.iter().any(leads) {
+            return;
+        }
+        for server in
+            scope.servers.iter().filter(|server| server.depth >= ProbeDepth::Writes && !leads(server))
+        {
+            let probe = Probe { server: Some(server.name.clone()), ..write(server) };
             self.driver.probe(probe, ProbeLog::InHistory).await;
         }
     }

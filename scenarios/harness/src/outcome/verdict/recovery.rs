@@ -202,7 +202,7 @@ fn crash_loop(process: &Process) -> Option<ProcessProblem> {
         let (name, exit) = (process.title(&process.name), end.exit.to_string());
         return Some(ProcessProblem::Gap(MissingEvidence::NeverStayedUp { name, exit }));
     }
-    Some(repeated_failure(process, start, end))
+    Some(repeated_failure(process, start, end, ""))
 }
 
 /// Returns the executions that had long seemed stable, and then ended with an error while the servers were watched.
@@ -223,13 +223,14 @@ pub(crate) fn has_exit_in_watch(evidence: &Evidence) -> bool {
 /// Reports a server that keeps failing, but too rarely for a crash loop. One exit may be a late effect of a fault.
 fn periodic_exits(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
     let start = exits_in_watch(evidence, process).skip(1).last()?;
-    Some(repeated_failure(process, start, start.own_end()?))
+    let advice = "\nif it does so by design, let it exit with 0, or set the condition `watch` to `brief`";
+    Some(repeated_failure(process, start, start.own_end()?, advice))
 }
 
-fn repeated_failure(process: &Process, start: &Execution, end: &ProcessEnd) -> ProcessProblem {
+fn repeated_failure(process: &Process, start: &Execution, end: &ProcessEnd, advice: &str) -> ProcessProblem {
     let name = process.title(&process.name);
     let witness = format!(
-        "{name} keeps failing\n{} of its {} starts ended by themselves, the latest after {} with {}{}",
+        "{name} keeps failing\n{} of its {} starts ended by themselves, the latest after {} with {}{advice}{}",
         process.starts.iter().filter_map(Execution::own_end).count(),
         process.starts.len(),
         span(start.lasted),

@@ -1,13 +1,13 @@
 //! Decides which executions a seed needs. A *pass* is one execution with its faults, and a *rehearsal* one without.
-//! Each of three doubts can repeat a seed once, and [`merge`] then keeps the evidence of both executions.
+//! Each of three doubts can repeat a seed, and [`merge`] then keeps the evidence of both executions.
 //!
 //! | doubt | control | repetition |
 //! | --- | --- | --- |
 //! | something does not work after the faults | it works in a rehearsal | waits for it |
-//! | a server is stuck that has stayed up after a disk error | the repetition itself | restarts that server |
+//! | a server is stuck that has stayed up after a disk error | the repetitions themselves | two, which restart it at different times |
 //! | the run fails, and faults have struck during its setup | a rehearsal cannot repeat the setup | has no such faults |
 //!
-//! Each repetition may have the doubts above it again, so a seed has at most eight passes, and four more for each class
+//! Each repetition may have the doubts above it again, so a seed has at most twelve passes, and six more for each class
 //! of requests whose errors only a waiting pass has seen. All choices here follow from the request and the results so
 //! far, so caching rehearsals changes no result.
 
@@ -241,13 +241,28 @@ pub(crate) fn settle_restarts(request: &RunRequest, perform: PerformRun<'_>) -> 
     if suspicions.unrestarted.is_empty() || !is_stuck(&run) || is_final(&run, &excuse) {
         return run;
     }
-    // The later the restart, the more of the run stays the same, and the less else it can cure by chance.
-    let live_restarts =
-        if suspicions.is_storm_over { LiveRestarts::AfterStorm } else { LiveRestarts::AfterEachFault };
-    announce(request, "the run starts again, and now restarts the servers that have had a disk error");
-    let later = perform(&RunRequest { live_restarts, may_branch: false, ..request.clone() });
-    let excuses: &[_] = if is_stuck(&later) || later.is_cut_short() { &[] } else { &excuse };
-    merge(run, later, excuses)
+    // A restart after each disk fault changes the rest of the storm, and so may avoid a rare bug by chance. One after
+    // the storm also cures a hang that some later fault has caused. So the disk is blamed only if both work.
+    let mut timings = vec![LiveRestarts::AfterEachFault];
+    if suspicions.is_storm_over {
+        timings.push(LiveRestarts::AfterStorm);
+    }
+    let mut request = RunRequest { may_branch: false, ..request.clone() };
+    // Only a repetition that watches too can show that the server no longer flaps.
+    if run.conditions.get(Dimension::Watch.name()).is_some_and(|value| value == Condition::LongWatch.name()) {
+        request.rules.settings.kept.insert(Dimension::Watch.setting(), Condition::LongWatch.name().into());
+    }
+    let mut repetitions = Vec::new();
+    for live_restarts in timings {
+        announce(&request, "the run starts again, and now restarts the servers that have had a disk error");
+        let later = perform(&RunRequest { live_restarts, ..request.clone() });
+        let is_cured = !is_stuck(&later) && !later.is_cut_short();
+        repetitions.push(later);
+        if !is_cured {
+            return repetitions.into_iter().fold(run, |earlier, later| merge(earlier, later, &[]));
+        }
+    }
+    repetitions.into_iter().fold(run, |earlier, later| merge(earlier, later, &excuse))
 }
 
 /// Returns why the ending of a first pass could itself have failed a correct system, given what the rehearsal shows.

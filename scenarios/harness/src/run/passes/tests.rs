@@ -158,7 +158,7 @@ fn no_failure_or_outage_vanishes_without_a_printed_excuse() {
         assert_eq!(last.digest, merged.digest, "case {case}");
         assert!(merged.failures.first().is_none_or(|failure| has(last, failure)), "case {case}");
         assert!(
-            passes.len() <= 8 + 4 + 1 && rehearsals <= 17,
+            passes.len() <= 12 + 6 + 1 && rehearsals <= 25,
             "case {case}: {} and {rehearsals}",
             passes.len()
         );

@@ -47,7 +47,7 @@ impl RunContext {
         let mut suspicions = self.evidence.suspicions();
         suspicions.unrestarted = unrestarted.into_iter().map(|server| self.world.name(server)).collect();
         suspicions.is_storm_over = is_storm_over;
-        suspicions.has_own_ending = is_storm_over && !self.faults.has_workload();
+        suspicions.has_own_ending = is_storm_over && !self.setup.has_front_end && !self.faults.has_workload();
     }
 
     /// Describes the panics that are tolerated because of disk errors. Call this before the world is dropped.
