@@ -117,14 +117,15 @@ fn work_completes_during_most_storms() {
     for system in chosen_systems().split(' ').filter(|it| ["mapreduce", "raft", "shardkv"].contains(it)) {
         let name = format!("{system}/swarm");
         let (mut with_work, mut during_startup) = (0, 0);
-        for seed in 0..100 {
+        // The share of shardkv is near the bound, so a smaller sample would fail whenever seeds get other runs.
+        for seed in 0..400 {
             let run: Value =
                 serde_json::from_str(&stormglass(&format!("run {name} --seed {seed} --json"))).unwrap();
             let has_work = |phase: &str| run["tested"][phase]["ok"].as_u64().expect(phase) > 0;
             with_work += u32::from(has_work("during_storm"));
             during_startup += u32::from(!has_work("before_storm"));
         }
-        assert!(with_work >= 80, "{name}: work completed in {with_work} of 100 storms");
+        assert!(with_work >= 320, "{name}: work completed in {with_work} of 400 storms");
         assert!(during_startup > 0, "{name}: no storm began during the startup");
     }
 }
