@@ -29,7 +29,7 @@ const WORDS: [(&str, &str); 20] = [
 ];
 
 /// Paraphrases of standard terms, which the framework's comments and the manual must not use.
-const PARAPHRASES: [(&str, &str); 26] = [
+const PARAPHRASES: [(&str, &str); 24] = [
     ("on its way", "write `in flight`"),
     ("on their way", "write `in flight`"),
     ("again and again", "write `repeatedly`"),
@@ -52,8 +52,6 @@ const PARAPHRASES: [(&str, &str); 26] = [
     ("judge", "write `check`, or `checker`"),
     ("judges", "write `checks`"),
     ("judged", "write `checked`"),
-    ("excuse", "write `inconclusive`"),
-    ("excused", "write `inconclusive`"),
     ("lying node", "write `Byzantine node`"),
     ("lying nodes", "write `Byzantine nodes`"),
 ];

@@ -5,60 +5,20 @@
 //! restarts.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use stormglass_sim::activity::{Ending, Phase};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, task};
 
 use super::active;
-use super::state::StormState;
+use super::state::{LiveRestarts, StormState};
 
 const POLL: Duration = Duration::from_secs(1);
 
 /// How long an embedded library may fail its calls after a disk error, in case it resumes by itself.
 const LIBRARY_RECOVERY: Duration = Duration::from_secs(3);
-
-/// When the operator restarts a server that has had a disk error and still runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LiveRestarts {
-    /// The server has to recover by itself.
-    #[default]
-    Never,
-    /// When the storm ends.
-    AfterStorm,
-    /// Soon after the fault of its disk has ended.
-    AfterEachFault,
-}
-
-/// The operator's part of the state of a run.
-#[derive(Default)]
-pub(crate) struct OperatorState {
-    /// Whether the story has turned the operator off.
-    pub(crate) is_off: bool,
-    /// Whether the edition has an operator for all stories. Before that, only Rust cluster tests have one.
-    pub(crate) serves_all_stories: bool,
-    pub(crate) live_restarts: LiveRestarts,
-    /// The servers that the operator looks after.
-    servers: Vec<NodeId>,
-    is_watching: bool,
-    /// For each embedded library whose calls fail since a disk error, the time of the first such call.
-    refusing_since: BTreeMap<NodeId, Duration>,
-}
-
-impl OperatorState {
-    pub(crate) fn new(serves_all_stories: bool, live_restarts: LiveRestarts) -> Self {
-        Self { serves_all_stories, live_restarts, ..Self::default() }
-    }
-
-    /// Returns whether any server is restarted if a disk error stops it, even one that still runs.
-    pub(crate) fn is_on_duty(&self) -> bool {
-        self.serves_all_stories && !self.is_off
-    }
-}
 
 #[derive(Clone)]
 pub(crate) struct Operator {

@@ -43,7 +43,8 @@ async fn shows(stage: &Stage, kind: Kind, node: NodeId, peer: NodeId) -> bool {
         Kind::FullDisks => world.disk(node, |disk| {
             let created = disk.create_dir("folder", &mut fs::Calm);
             _ = disk.remove_dir("folder", &mut fs::Calm);
-            created.is_err_and(|error| error.kind() == std::io::ErrorKind::StorageFull)
+            // An overlapping write error comes before ENOSPC.
+            created.is_err()
         }),
         Kind::Pauses | Kind::ClientPauses => !works(world, node, async { true }).await,
         Kind::Clocks => !works(world, node, async move { system_now() == now }).await,

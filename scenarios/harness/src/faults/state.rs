@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::channel::oneshot;
 use futures::future::{self, LocalBoxFuture};
+use serde::{Deserialize, Serialize};
 use stormglass_sim::NodeId;
 
 use super::actions::Actions;
@@ -15,7 +16,6 @@ use super::active::{ActiveEffects, AppliedEffects};
 use super::idle::IdlePeriods;
 use super::log::FaultLog;
 use super::losses::DataLosses;
-use super::operator::OperatorState;
 use super::plan::ending::FinalRestart;
 use super::topology::Topology;
 
@@ -55,6 +55,44 @@ impl StormState {
 
     pub(crate) fn is_stopped(&self, server: NodeId) -> bool {
         self.stopped.contains_key(&server)
+    }
+}
+
+/// When the operator restarts a server that has had a disk error and still runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LiveRestarts {
+    /// The server has to recover by itself.
+    #[default]
+    Never,
+    /// When the storm ends.
+    AfterStorm,
+    /// Soon after the fault of its disk has ended.
+    AfterEachFault,
+}
+
+/// The operator's part of the state of a run.
+#[derive(Default)]
+pub(crate) struct OperatorState {
+    /// Whether the story has turned the operator off.
+    pub(crate) is_off: bool,
+    /// Whether the edition has an operator for all stories. Before that, only Rust cluster tests have one.
+    pub(crate) serves_all_stories: bool,
+    pub(crate) live_restarts: LiveRestarts,
+    /// The servers that the operator looks after.
+    pub(super) servers: Vec<NodeId>,
+    pub(super) is_watching: bool,
+    /// For each embedded library whose calls fail since a disk error, the time of the first such call.
+    pub(super) refusing_since: BTreeMap<NodeId, Duration>,
+}
+
+impl OperatorState {
+    pub(crate) fn new(serves_all_stories: bool, live_restarts: LiveRestarts) -> Self {
+        Self { serves_all_stories, live_restarts, ..Self::default() }
+    }
+
+    /// Returns whether any server is restarted if a disk error stops it, even one that still runs.
+    pub(crate) fn is_on_duty(&self) -> bool {
+        self.serves_all_stories && !self.is_off
     }
 }
 

@@ -7,17 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Experiment, LoadSample};
 
-/// The judgement on a part of a system. Only `Healthy` ends a suspicion.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Health {
-    /// It was seen to work.
-    Healthy,
-    /// It was seen to fail.
-    Broken,
-    /// Neither is certain, for example because no request could be sent.
-    NoEvidence,
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum RequestKind {
     /// A plain read.

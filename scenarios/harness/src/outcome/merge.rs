@@ -3,7 +3,9 @@
 
 use std::cmp::Reverse;
 
-use super::{Failure, FailureSignature, RunResult, Severity, Verdict, ViolationKind, without_values};
+use super::{
+    Failure, FailureSignature, RunResult, Severity, Tolerance, Verdict, ViolationKind, without_values,
+};
 
 /// A reason why a correct system could have failed in an earlier execution. A control run is the proof of each.
 #[derive(Clone, Debug, PartialEq)]
@@ -117,31 +119,29 @@ pub(crate) fn evidence_of(run: &RunResult) -> impl Iterator<Item = &Failure> {
     run.failures.iter().filter(is_evidence)
 }
 
-/// Returns the result of a seed after the execution `later`. It describes the execution that has the worst failure.
-pub(crate) fn merge(earlier: RunResult, later: RunResult, excuses: &[Excuse]) -> RunResult {
-    let recurs =
-        |failure: &Failure| later.failures.iter().any(|own| own.identity.key() == failure.identity.key());
+/// Returns the result of a seed after the execution `later`, which gains the evidence of the earlier one.
+pub(crate) fn merge(earlier: RunResult, mut later: RunResult, excuses: &[Excuse]) -> RunResult {
     // An excuse of the setup is printed in any case, because the faults during the setup are then untested.
     let is_of_setup =
         |excuse: &&Excuse| matches!(excuse, Excuse::SetupIsNotRepeatable | Excuse::SetupCannotResume);
     let mut warnings: Vec<_> = excuses.iter().filter(is_of_setup).map(Excuse::warning).collect();
-    let mut failures = later.failures.clone();
-    for failure in evidence_of(&earlier).filter(|failure| !recurs(failure)) {
+    let mut kept = Vec::new();
+    for failure in evidence_of(&earlier).filter(|failure| !later.has(failure, Tolerance::SameBuild)) {
         match excuses.iter().find(|excuse| excuse.covers(failure, &earlier)) {
             Some(excuse) => warnings.push(format!("{}; excused: {}", excuse.warning(), describe(failure))),
-            None => failures.push(failure.clone()),
+            None => kept.push(failure.clone()),
         }
     }
-    failures.sort_by_cached_key(|failure| (later.rules.knows(failure), Reverse(failure.verdict)));
-
-    let shows_later = failures.first().is_none_or(recurs);
-    let (mut merged, other) = if shows_later { (later, earlier) } else { (earlier, later) };
-    merged.verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(merged.verdict);
-    merged.failures = failures;
-    merged.costs.add(&other.costs);
-    merged.tested.keep_exits_of(&other.tested);
-    let kept = &mut merged.examination.suspicions.warnings;
-    kept.extend(other.examination.suspicions.warnings.into_iter().chain(warnings));
-    merged.tested.notes.extend(kept.iter().map(|warning| (warning.clone(), 1)));
-    merged
+    if !kept.is_empty() {
+        later.gaps.extend(earlier.gaps.iter().filter(|gap| gap.weight() == Severity::Suspicious).cloned());
+    }
+    later.failures.extend(kept);
+    later.failures.sort_by_cached_key(|failure| (later.rules.knows(failure), Reverse(failure.verdict)));
+    later.verdict = later.failures.iter().map(|failure| failure.verdict).max().unwrap_or(later.verdict);
+    later.costs.add(&earlier.costs);
+    later.tested.keep_exits_of(&earlier.tested);
+    for warning in earlier.examination.suspicions.warnings.iter().chain(&warnings) {
+        later.warn_of_outage(warning);
+    }
+    later
 }

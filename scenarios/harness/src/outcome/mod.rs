@@ -4,7 +4,9 @@
 mod clue;
 mod examination;
 mod exercised;
+mod experiment;
 mod failure;
+mod health;
 mod kind;
 mod lineage;
 mod load_sample;
@@ -40,20 +42,22 @@ pub(crate) use crate::support::is_default;
 pub(crate) use crate::support::quotes::excerpt;
 pub use crate::support::quotes::{ErrorCounts, ErrorSource, QuotedError};
 pub use clue::Clue;
+pub use examination::RehearsalStep;
 pub(crate) use examination::{
     Baseline, BaselineSource, Capability, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts,
     Suspicions, WorkingShare,
 };
-pub use examination::{Health, RehearsalStep};
 pub(crate) use exercised::UsageCounts;
+pub(crate) use experiment::Experiment;
 pub use failure::Failure;
 pub(crate) use failure::{StallCause, Tolerance};
+pub use health::Health;
 pub use kind::ViolationKind;
 pub(crate) use lineage::RunOrigin;
 pub use load_sample::RequestClass;
 pub(crate) use load_sample::{Confidence, LoadSample};
 pub use mask::without_values;
-pub(crate) use pass::{Experiment, PassPlan, RehearsalPlan, Repetitions, RunPass};
+pub(crate) use pass::{PassPlan, RehearsalPlan, Repetitions, RunPass};
 pub(crate) use phase_costs::PhaseCosts;
 pub use result::RunResult;
 pub(crate) use setting_rules::{PinnedSettings, SettingRules};

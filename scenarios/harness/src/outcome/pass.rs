@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Baseline, BaselineSource, RequestClass};
+use super::{Baseline, BaselineSource, Experiment};
 
 /// A kind of execution. The first three have the seed's faults, and differ only after the storm.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -34,24 +34,6 @@ pub struct Repetitions {
     pub(crate) actions: u64,
     /// How often each operation has succeeded in the seed.
     pub(crate) operations: BTreeMap<String, u64>,
-}
-
-/// A step of the rehearsal that is executed in a separate run, because it may break even a correct system.
-///
-/// If a server crashes in that run, the user is told, but the test does not fail.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Experiment {
-    /// Cuts a replica off, to see whether its state then differs.
-    CutOff,
-    /// Tries the requests with large values or several keys.
-    LargeRequests,
-    /// Counts the errors of ordinary requests.
-    Load {
-        /// The classes of which to take a sample.
-        classes: Vec<RequestClass>,
-        /// The number of requests before the samples.
-        warm_up: u64,
-    },
 }
 
 /// What the phases of one execution do.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
-use crate::faults::operator::LiveRestarts;
+use crate::faults::state::LiveRestarts;
 use crate::faults::{AppliedFault, Script};
 use crate::outcome::{
     PinnedSettings, RoleCounts, RunOptions, RunOrigin, RunPass, RunResult, Verdict, Violation, is_default,

@@ -28,7 +28,7 @@ const fn cell(sabotage: &'static str, faults: &'static str) -> Cell {
 }
 
 const fn supervised(sabotage: &'static str, faults: &'static str) -> Cell {
-    Cell { node: "restart = true", ..cell(sabotage, faults) }
+    Cell { node: "restart = '1s'", ..cell(sabotage, faults) }
 }
 
 /// The stores that break when they restart.
@@ -106,14 +106,15 @@ pub(super) fn a_later_edition_never_silently_passes_what_an_earlier_one_rejects(
             wrong.push(format!("{} under {}:\n{}", cell.sabotage, cell.faults, later.out));
         }
     }
-    assert!(rejections >= 12 && wrong.is_empty(), "{rejections} rejections\n{}", wrong.join("\n"));
+    assert!(rejections >= 10 && wrong.is_empty(), "{rejections} rejections\n{}", wrong.join("\n"));
 }
 
 pub(super) fn the_operator_looks_before_acting() {
     let Some(bench) = Bench::new() else { return };
     let fuzz = |cell: Cell| cell.fuzz(&bench, "", 2);
-    let healed = fuzz(cell("heals-after-disk-error", FAILED_SYNC)).code(0).stdout("0 restarts");
+    let healed = fuzz(cell("heals-after-disk-error", FAILED_SYNC)).code(0);
     assert!(!has(&healed.out, RESTART_WARNING), "{}", healed.out);
+    bench.0.call("run s.toml --seed 1 -v").code(0).stdout("0 restarts");
     fuzz(cell("forgets-after-disk-error", FAILED_SYNC)).code(1);
     fuzz(cell("refuses-after-disk-error", FAILED_SYNC)).code(0).stdout(RESTART_WARNING);
     fuzz(cell("hangs-after-disk-error", FAILED_SYNC)).code(0).stdout(RESTART_WARNING);

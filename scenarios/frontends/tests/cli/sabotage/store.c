@@ -257,7 +257,9 @@ static int perform(void) {
         add(key, number("value") + number("element") + number("delta") + number("message") + number("msg"));
     }
     if (is_usurper()) usleep(300000);
-    return count == before || save() ? 0 : 13;
+    if (count == before || save()) return 0;
+    count = before;
+    return 13;
 }
 
 static void set_timeouts(int fd) {

@@ -1,5 +1,5 @@
 //! Lets some seeds *watch* their system for minutes after the recovery, with sparse requests. That shows a server
-//! which flaps or exits periodically. `comparison.rs` judges the errors of these requests like those of any others.
+//! which flaps or exits periodically. `comparison.rs` checks the errors of these requests like those of any others.
 
 use std::time::Duration;
 

@@ -8,7 +8,8 @@ use stormglass_sim::time::{sleep, timeout};
 
 use super::{Injector, POLL, before};
 use crate::faults::active::{self, Effect};
-use crate::faults::operator::{LiveRestarts, Operator, is_live};
+use crate::faults::operator::{Operator, is_live};
+use crate::faults::state::LiveRestarts;
 use crate::support::RandomStream;
 use crate::weather::Kind;
 

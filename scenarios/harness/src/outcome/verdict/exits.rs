@@ -177,11 +177,11 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
 pub(super) struct ToleratedExit {
     pub(super) text: String,
     /// The fault or the action that has caused it.
-    pub(super) cause: ExitCause,
+    pub(super) cause: ToleranceReason,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum ExitCause {
+pub(super) enum ToleranceReason {
     /// Nothing explains the exit, so it gets a warning.
     Unknown,
     /// A failing or damaged disk excuses it. The result lists it, since a bug may look the same.
@@ -190,7 +190,7 @@ pub(super) enum ExitCause {
     Story,
 }
 
-impl ExitCause {
+impl ToleranceReason {
     pub(super) fn after(fault: Option<PriorFault>) -> Self {
         match fault {
             Some(PriorFault::Damage | PriorFault::DiskError) => Self::Disk,
@@ -203,9 +203,9 @@ impl ExitCause {
 impl ToleratedExit {
     pub(super) fn add_to(self, tested: &mut Tested) {
         match self.cause {
-            ExitCause::Unknown => *tested.unexplained_exits.entry(self.text.clone()).or_default() += 1,
-            ExitCause::Disk => *tested.excused_exits.entry(self.text.clone()).or_default() += 1,
-            ExitCause::Story => {}
+            ToleranceReason::Unknown => *tested.unexplained_exits.entry(self.text.clone()).or_default() += 1,
+            ToleranceReason::Disk => *tested.excused_exits.entry(self.text.clone()).or_default() += 1,
+            ToleranceReason::Story => {}
         }
         *tested.exits.entry(self.text).or_default() += 1;
     }
@@ -221,7 +221,7 @@ pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = Tole
         let fault = record.prior_fault.filter(|fault| *fault != PriorFault::Removal);
         let reason = fault.and_then(PriorFault::explanation).map(|why| format!(" {why}")).unwrap_or_default();
         let text = format!("the process `{name}` of {title} ended with {exit}{reason}{message}{advice}");
-        (!is_routine).then_some(ToleratedExit { text, cause: ExitCause::after(fault) })
+        (!is_routine).then_some(ToleratedExit { text, cause: ToleranceReason::after(fault) })
     })
 }
 
@@ -239,12 +239,12 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit
             let last_line = quoted(end.output.lines().rev().find_map(|line| line.strip_prefix("| ")));
             let text =
                 format!("{title} was killed because it still ran long after its stop signal{last_line}");
-            return Some(ToleratedExit { text, cause: ExitCause::Unknown });
+            return Some(ToleratedExit { text, cause: ToleranceReason::Unknown });
         }
         if end.is_injected() {
             let text = format!("{title} went down with its node");
             return (process.subject == ProcessKind::Client)
-                .then_some(ToleratedExit { text, cause: ExitCause::Story });
+                .then_some(ToleratedExit { text, cause: ToleranceReason::Story });
         }
         if is_failure(process, start, end) || end.exit.is_success() && !process.may_be_server() {
             return None;
@@ -261,7 +261,7 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit
         let is_hidden = end.is_supervised && !is_explained && is_defect_of_node(process, end);
         let advice = if is_hidden { HIDDEN_BY_RESTART } else { "" };
         let text = format!("{title} ended with {} {reason}{message}{advice}", end.exit);
-        Some(ToleratedExit { text, cause: ExitCause::after(start.prior_fault) })
+        Some(ToleratedExit { text, cause: ToleranceReason::after(start.prior_fault) })
     })
 }
 

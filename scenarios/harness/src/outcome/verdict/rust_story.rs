@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 use stormglass_sim::activity::{Activity, FailedAttempt, Phase, Traffic};
 
-use super::exits::{ExitCause, ToleratedExit};
+use super::exits::{ToleranceReason, ToleratedExit};
 use super::{
     AnswerSummary, Expectation, MissingEvidence, PriorFault, Process, ProcessEnd, ProcessKind, RunExtent,
     exits,
@@ -119,8 +119,11 @@ impl NodeRecord {
             let reason = start.prior_fault.and_then(PriorFault::explanation).unwrap_or("as the story allows");
             let message = exits::quoted(end.symptoms.origin.message.as_deref());
             let text = format!("{} ended with {} {reason}{message}", self.process.name, end.exit);
-            let is_of_disk = ExitCause::after(start.prior_fault) == ExitCause::Disk;
-            Some(ToleratedExit { text, cause: if is_of_disk { ExitCause::Disk } else { ExitCause::Story } })
+            let is_of_disk = ToleranceReason::after(start.prior_fault) == ToleranceReason::Disk;
+            Some(ToleratedExit {
+                text,
+                cause: if is_of_disk { ToleranceReason::Disk } else { ToleranceReason::Story },
+            })
         })
     }
 

@@ -98,7 +98,8 @@ fn each_end_of_a_node_has_its_verdict() {
         (Server, vec![restarted(9, Signal(7)), up()], Safety),
         (Server, vec![restarted(9, Signal(8)), up()], Safety),
         (Server, vec![restarted(9, Code(139)), up()], Safety),
-        (Server, vec![after(DiskError, restarted(9, Signal(11))), up()], Holds),
+        (Server, vec![after(DiskError, restarted(9, Signal(7))), up()], Holds),
+        (Server, vec![after(DiskError, restarted(9, Signal(11))), up()], Safety),
         (Server, vec![restarted(9, Signal(6)), up()], Holds),
         (Server, vec![restarted(9, Code(1)), running(19)], Holds),
         (Server, vec![restarted(9, Code(1)), running(18)], Liveness),
@@ -253,6 +254,7 @@ fn a_crashed_child_fails_unless_a_fault_explains_it() {
     for (exit, prior_fault, verdict, listed) in [
         (Signal(11), None, Safety, 0),
         (Signal(7), Some(PriorFault::DiskError), Holds, 1),
+        (Signal(11), Some(PriorFault::DiskError), Safety, 0),
         (Signal(11), Some(PriorFault::Damage), Holds, 1),
         (Signal(6), None, Holds, 1),
         (Code(1), None, Holds, 1),

@@ -14,7 +14,7 @@
 use std::collections::BTreeMap;
 
 use super::RunRequest;
-use crate::faults::operator::LiveRestarts;
+use crate::faults::state::LiveRestarts;
 use crate::outcome::merge::{Excuse, evidence_of, may_be_refusal, merge};
 use crate::outcome::{
     Baseline, BaselineSource, Confidence, Examination, Experiment, Failure, FailureSignature, Health,
@@ -32,6 +32,11 @@ const MAX_CACHED: usize = 1000;
 
 /// Makes one run.
 type PerformRun<'a> = &'a mut dyn FnMut(&RunRequest) -> RunResult;
+
+struct FinishedPass {
+    request: RunRequest,
+    failures: Vec<Failure>,
+}
 
 /// The baselines of the rehearsals that a worker has made, by the JSON of their requests.
 #[derive(Default)]
@@ -67,18 +72,21 @@ impl RehearsalCache {
             return run;
         }
         let mut passes = Vec::new();
-        let result = self.settle_setup(request, &mut |request| {
+        let mut result = self.settle_setup(request, &mut |request| {
             let run = perform(request);
             if !request.is_rehearsal() {
-                passes.push((request.clone(), run.digest));
+                passes.push(FinishedPass { request: request.clone(), failures: run.failures.clone() });
             }
             run
         });
-        // The trace and the other outputs are those of the last pass, but must show the one that the result describes.
-        if passes.last().is_some_and(|(_, digest)| *digest != result.digest)
-            && let Some((described, _)) = passes.iter().rfind(|(_, digest)| *digest == result.digest)
+        // Reports explain the first failure with the trace of the last pass. If only an earlier pass has that failure,
+        // it is repeated.
+        let has_first =
+            |pass: &&FinishedPass| result.failures.first().is_none_or(|first| pass.failures.contains(first));
+        if passes.last().filter(has_first).is_none()
+            && let Some(pass) = passes.iter().rfind(has_first)
         {
-            perform(described);
+            result = merge(result, perform(&pass.request), &[]);
         }
         RunResult { examination: Examination::default(), ..result }
     }

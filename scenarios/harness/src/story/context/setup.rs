@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-use crate::faults::operator::LiveRestarts;
+use crate::faults::state::LiveRestarts;
 use crate::outcome::{PassPlan, RoleCounts, RunOptions};
 use crate::story::starts::SharedStarts;
 

@@ -24,8 +24,8 @@ use crate::faults::actions::{Action, Actions, MembershipHooks};
 use crate::faults::administrator::Administrator;
 use crate::faults::log::FaultLog;
 use crate::faults::membership::{MemberList, Membership};
-use crate::faults::operator::{Operator, OperatorState};
-use crate::faults::state::{Failover, FindLeader, Hook, StormState};
+use crate::faults::operator::Operator;
+use crate::faults::state::{Failover, FindLeader, Hook, OperatorState, StormState};
 use crate::weather::Kind;
 use crate::weather::conditions::Condition;
 
