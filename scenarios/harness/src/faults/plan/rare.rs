@@ -1,6 +1,8 @@
 //! Plans a storm that lets state build up, and then strikes once or twice. Frequent restarts would flush that state
 //! before a log rotates, a table is compacted or a timer fires.
 
+use std::time::Duration;
+
 use super::timeline::{TimedFault, Timeline};
 use super::{PlanInputs, StormPlan, StormTimes, administration, pick_kind};
 use crate::faults::step::{Fault, FaultTargets, ServerOrder};
@@ -39,7 +41,15 @@ impl StormPlan {
             let count = if kind.restarts() && rng.percent(50) { weather.max_down } else { 1 };
             let roles = ServerOrder::new(rng.below(u64::MAX), rng.percent(60));
             let targets = FaultTargets::ranks(roles, 0..count.min(topology.servers.len()));
-            faults.push(TimedFault::new(at, Fault::new(kind, targets, lasts, rng.below(u64::MAX))));
+            faults.push(TimedFault::new(at, Fault::new(kind, targets.clone(), lasts, rng.below(u64::MAX))));
+            // The data that a failed sync has dropped is missed only after a power loss, and only until a later write
+            // stores its page again.
+            if kind == Kind::SyncErrors && weather.has(Kind::PowerLosses) && rng.percent(75) {
+                let downtime = rng.divide_by_up_to(storm / 20, 32);
+                let power_loss = Fault::new(Kind::PowerLosses, targets, downtime, rng.below(u64::MAX));
+                faults.push(TimedFault::new(at + lasts + Duration::from_micros(1), power_loss));
+                break;
+            }
             at += lasts + rng.divide_by_up_to(storm / 10, 32);
         }
         let mut planners = vec![Timeline::boxed(faults)];
