@@ -23,7 +23,7 @@ const RESERVE: Duration = Duration::from_secs(1000);
 const FREE_EVENTS: u64 = 10_000;
 
 /// On average, even the most expensive watch may add one event for this many of the run.
-const COST_RATIO: u64 = 20;
+const COST_RATIO: u64 = 100;
 
 /// What the run was like when its servers first idled after the storm. Up to there, all passes of a seed are the same,
 /// so they all decide alike whether to watch.
@@ -61,9 +61,9 @@ impl Phases {
             return is_wanted;
         }
         // Idle time is expensive for servers with fast heartbeats, so fewer of their seeds watch. At twice the free
-        // events, a quarter does.
+        // events, an eighth does.
         let cost = idle.events_per_second.saturating_mul(GAP.as_secs() * REQUESTS).max(1);
-        let allowance = (FREE_EVENTS * FREE_EVENTS / cost).max(idle.earlier_events / COST_RATIO);
+        let allowance = (FREE_EVENTS.pow(3) / cost / cost).max(idle.earlier_events / COST_RATIO);
         let is_affordable = RandomStream::Weather("watch price").open(self.world).below(cost) < allowance;
         if !is_affordable {
             context.conditions.settle(Condition::BriefWatch);

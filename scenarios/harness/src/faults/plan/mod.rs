@@ -66,7 +66,7 @@ impl PlanInputs<'_> {
         let stream = RandomStream::Weather("recoveries").open(self.world);
         for (kind, percent) in [(Kind::ReadErrors, 50), (Kind::WriteErrors, 10), (Kind::SyncErrors, 10)] {
             if self.weather.has(kind) && stream.chance(Ratio::percent(percent)) {
-                rates.recoveries.push(DiskRate { kind, rate: Ratio::percent(50) });
+                rates.recoveries.push(DiskRate { kind, rate: Ratio::percent(40) });
             }
         }
     }
