@@ -15,6 +15,9 @@ const KINDS: &[Kind] = {
     &[Crashes, Crashes, PowerLosses, PowerLosses, Restarts, FullDisks, WriteErrors, SyncErrors, Partitions]
 };
 
+/// The variant of a disk error that fails a fifth of the operations, so that a server which retries one gets through.
+const SOME_OPERATIONS: u64 = 1;
+
 impl StormPlan {
     /// Returns whether a weather has faults of which one or two make a storm, unlike the loss of single messages.
     pub(crate) fn allows_rare_faults(weather: &Weather) -> bool {
@@ -41,15 +44,15 @@ impl StormPlan {
             let count = if kind.restarts() && rng.percent(50) { weather.max_down } else { 1 };
             let roles = ServerOrder::new(rng.below(u64::MAX), rng.percent(60));
             let targets = FaultTargets::ranks(roles, 0..count.min(topology.servers.len()));
-            faults.push(TimedFault::new(at, Fault::new(kind, targets.clone(), lasts, rng.below(u64::MAX))));
-            // The data that a failed sync has dropped is missed only after a power loss, and only until a later write
-            // stores its page again.
-            if kind == Kind::SyncErrors && weather.has(Kind::PowerLosses) && rng.percent(75) {
-                let downtime = rng.divide_by_up_to(storm / 20, 32);
-                let power_loss = Fault::new(Kind::PowerLosses, targets, downtime, rng.below(u64::MAX));
-                faults.push(TimedFault::new(at + lasts + Duration::from_micros(1), power_loss));
-                break;
+            // The data that a failed sync has dropped is missed only at a power loss, and only if that comes before the
+            // server stores it again.
+            if kind == Kind::PowerLosses && weather.has(Kind::SyncErrors) && rng.percent(60) {
+                let (window, first) = (storm / 20, FaultTargets::ranks(roles, 0..1));
+                faults
+                    .push(TimedFault::new(at, Fault::new(Kind::SyncErrors, first, window, SOME_OPERATIONS)));
+                at += window + Duration::from_micros(1);
             }
+            faults.push(TimedFault::new(at, Fault::new(kind, targets, lasts, rng.below(u64::MAX))));
             at += lasts + rng.divide_by_up_to(storm / 10, 32);
         }
         let mut planners = vec![Timeline::boxed(faults)];
