@@ -12,6 +12,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("conditions::the_rehearsal_names_the_faults_left_out", the_rehearsal_names_the_faults_left_out),
     ("conditions::except_leaves_out_kinds", except_leaves_out_kinds),
     ("conditions::a_failed_sync_is_named_with_the_way_out", a_failed_sync_is_named_with_the_way_out),
+    ("conditions::a_power_loss_is_named_with_the_way_out", a_power_loss_is_named_with_the_way_out),
     ("conditions::a_wrong_condition_is_named", a_wrong_condition_is_named),
     ("conditions::faults_strike_during_the_setup", faults_strike_during_the_setup),
     (
@@ -102,6 +103,24 @@ fn a_failed_sync_is_named_with_the_way_out() {
         .stdout("shrinking could not remove a failed sync (sync-errors)\n")
         .stdout("many stores do not survive a failed sync")
         .stdout(edit);
+
+    let Some(folder) = story(&(toml + edit), server) else { return };
+    call(folder.path(), fuzz).code(0);
+}
+
+fn a_power_loss_is_named_with_the_way_out() {
+    // The server refuses to start if its file has lost the content that it never synced.
+    let toml = format!("{SAVER}[faults]\nkinds = ['pauses', 'power-losses']\n");
+    let server = "[ -e file ] && [ ! -s file ] && exit 1; : >>file; sync file .; echo data >>file; echo up; exec sleep 9999";
+    let Some(folder) = story(&toml, server) else { return };
+    let fuzz = "fuzz s.toml --from 0 --seeds 12 --jobs 1 --fail-fast --setting conditions.start=formed";
+    call(folder.path(), fuzz).code(1);
+
+    let findings = std::fs::read_dir(folder.path().join("findings")).unwrap();
+    let mut names = findings.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let finding = names.find(|name| name.ends_with(".json")).expect("a finding");
+    let edit = "except = [\"power-losses\"]";
+    call(folder.path(), &format!("shrink findings/{finding} --budget 40 --jobs 1")).stdout(edit);
 
     let Some(folder) = story(&(toml + edit), server) else { return };
     call(folder.path(), fuzz).code(0);

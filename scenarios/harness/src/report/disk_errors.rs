@@ -1,6 +1,6 @@
 //! Names the disk errors of a failed run. Once shrinking has kept one, it also says how to leave that kind out.
 
-use crate::outcome::{RunOrigin, RunResult, StoryKind};
+use crate::outcome::{Failure, FailureSignature, RunOrigin, RunResult, StoryKind};
 use crate::support::Kind;
 
 /// A kind of disk error that a run had.
@@ -37,7 +37,7 @@ impl DiskError {
 pub(crate) fn disk_error_lines(outcome: &RunResult) -> Vec<String> {
     let errors = DiskError::all_of(outcome);
     if errors.is_empty() || !outcome.verdict.is_failure() {
-        return Vec::new();
+        return power_loss_lines(outcome);
     }
     let names = errors.iter().map(DiskError::describe).collect::<Vec<_>>().join(" and ");
     if !matches!(outcome.lineage, RunOrigin::Shrunk { .. }) {
@@ -53,6 +53,26 @@ pub(crate) fn disk_error_lines(outcome: &RunResult) -> Vec<String> {
     // The failure needs all of these kinds, so it is enough to leave out one. Failed syncs are the first.
     lines.extend(errors.first().and_then(|error| way_to_leave_out(error, outcome.profile)));
     lines
+}
+
+/// Returns the way forward if a program of a story file does not recover from a power loss. Many servers want to be
+/// repaired by hand then. A wrong answer gets no such advice, since that is what the fault is there to find.
+fn power_loss_lines(outcome: &RunResult) -> Vec<String> {
+    use FailureSignature::{Exit, Signal, Stall};
+    let is_outage =
+        |failure: &Failure| matches!(failure.identity, Exit { .. } | Signal { .. } | Stall { .. });
+    let is_drawn =
+        outcome.tested.exercised.faults.get(&Kind::PowerLosses.written()).is_some_and(|runs| *runs > 0);
+    let is_shrunk = matches!(outcome.lineage, RunOrigin::Shrunk { .. });
+    if !(is_shrunk
+        && is_drawn
+        && outcome.profile == StoryKind::StoryFile
+        && outcome.failures.first().is_some_and(is_outage))
+    {
+        return Vec::new();
+    }
+    let edit = way_to_leave_out(&DiskError { kind: Kind::PowerLosses, is_drawn }, outcome.profile);
+    ["shrinking could not remove a power loss".to_owned()].into_iter().chain(edit).collect()
 }
 
 fn way_to_leave_out(error: &DiskError, story_kind: StoryKind) -> Option<String> {
