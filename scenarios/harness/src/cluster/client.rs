@@ -130,7 +130,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
         }
         let mut tries_left = if only.is_some() { 1 } else { members.len() };
         let mut error_source = ErrorSource::Program;
-        // An abandoned call has a short `limit`. It must not cut off the connection, for which the server would be blamed.
+        // The short `limit` of an abandoned call must not cut off `connect`, or the server would be blamed.
         let connect = if purpose == Purpose::Workload { limit.max(shared.timeout) } else { limit };
         let ending = loop {
             let index = only.unwrap_or(self.server);

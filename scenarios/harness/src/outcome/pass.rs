@@ -1,4 +1,4 @@
-//! Names each kind of execution that a seed may need. `run/passes/mod.rs` chooses them, and the phases of a run see only
+//! Names each kind of execution that a seed may need. `run/passes/` chooses them, and the phases of a run see only
 //! the [`PassPlan`] of theirs.
 
 use std::collections::BTreeMap;

@@ -228,7 +228,7 @@ fn unsupported_line(tested: &Tested) -> Option<String> {
         .then(|| format!("unsupported, as in a kernel without them: {}", features.join(", ")))
 }
 
-/// Returns only the excused exits and the warnings of one run, for commands that do not print fault and operation counts.
+/// Returns only the excused exits and the warnings of one run, for commands that print no counts.
 pub fn remark_lines(tested: &Tested) -> Vec<String> {
     excuse_lines(tested).chain(warning_lines(tested, 1)).map(|line| printable(&line)).collect()
 }

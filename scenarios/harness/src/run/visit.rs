@@ -67,7 +67,7 @@ pub struct ObservedRun {
 
 impl ObservedRun {
     /// Runs the request as a worker would, which may take several runs: rehearsals without faults, a second pass (see
-    /// `passes/mod.rs`), and retries after endless loops. Each run but a rehearsal gets a new observer. Keeps the request of
+    /// `passes/`), and retries after endless loops. Each run but a rehearsal gets a new observer. Keeps the request of
     /// the last observed run, so that `repeat` gives the same run.
     pub fn settle(
         &mut self,

@@ -151,6 +151,14 @@ impl Disk {
         self.block_limit = self.block_limit.map(|limit| limit.saturating_add(blocks));
     }
 
+    /// Stores bytes like [`poke`](Disk::poke), but as if before the disk was filled, so they take no free block.
+    pub(crate) fn poke_earlier(&mut self, number: u64, offset: u64, bytes: &[u8]) {
+        let used = self.used.blocks;
+        self.poke(number, offset, bytes);
+        let gained = self.used.blocks.saturating_sub(used);
+        self.block_limit = self.block_limit.map(|limit| limit.saturating_add(gained));
+    }
+
     /// Counts all inodes again, after a power loss.
     pub(super) fn account_all(&mut self) {
         self.used = Usage::default();

@@ -155,6 +155,19 @@ fn exchange_swaps_any_two_nodes_that_are_not_nested() {
 }
 
 #[test]
+fn a_store_from_before_the_disk_was_filled_takes_no_freed_block() {
+    let mut disk = Disk::new(DiskConfig::default());
+    write(&mut disk, "/f", b"");
+    let handle = disk.open("/f", OpenOptions::new().write(true), &mut Calm).unwrap();
+    disk.set_len(handle, 8192, &mut Calm).unwrap();
+    let number = disk.number("/f").unwrap();
+    disk.leave_blocks(Some(1));
+    disk.poke_earlier(number, 0, b"x");
+    assert!(disk.poke(number, 4096, b"x"));
+    assert_eq!(disk.free_bytes(), Some(0));
+}
+
+#[test]
 fn pokes_are_unsynced_writes_within_the_length() {
     let mut disk = Disk::new(DiskConfig { block_size: 4, capacity: Some(16), ..DiskConfig::default() });
     write(&mut disk, "/f", b"0123456789");

@@ -129,6 +129,36 @@ fn congestion_control_adapts_to_the_bandwidth() {
 }
 
 #[test]
+fn timeout_shrinks_again_after_messages_were_held_up() {
+    run(22, calm(), |world| async move {
+        let (mut near, mut far, b) = pair(world).await;
+        near.set_nodelay(true).expect("open");
+        let mut request = async || {
+            near.write_all(b"x").await.expect("open");
+            far.read_exact(&mut [0]).await.expect("open");
+            sleep(ms(200)).await;
+        };
+        world.hold(HERE, b);
+        let release = async {
+            sleep(15 * SECOND).await;
+            world.release(HERE, b);
+        };
+        futures::future::join(request(), release).await;
+        for _ in 0..30 {
+            request().await;
+        }
+        let start = world.now();
+        world.partition(&[HERE], &[b]);
+        let heal = async {
+            sleep(ms(500)).await;
+            world.heal();
+        };
+        futures::future::join(request(), heal).await;
+        assert!(world.now() - start < 2 * SECOND, "{:?}", world.now() - start);
+    });
+}
+
+#[test]
 fn timeout_adapts_when_the_link_becomes_slow() {
     for delay in [100, 200, 400, 800].map(ms) {
         run(21, calm(), |world| async move {

@@ -99,7 +99,7 @@ impl Phases {
         }
     }
 
-    /// Records that a class of requests had more errors than without faults, and has not shown since that they are gone.
+    /// Records that a class of requests had more errors than without faults, and was not seen to recover.
     fn report_errors(&self, before: &LoadSample, after: &LoadSample, health: Health) -> Health {
         let category = self.meter.with(|availability| availability.category_of(&after.class));
         let is_custom = category == Some(OpCategory::Custom);

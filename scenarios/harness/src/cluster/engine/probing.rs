@@ -2,7 +2,7 @@
 //! longer does. [`recovery`](crate::recovery) has the rule.
 //!
 //! What worked before is the *baseline*. A run starts it from its *survey*, a request to each server before the storm,
-//! and `run/passes/mod.rs` adds the rehearsal. A probe may be *redirected* to another server than its client would choose.
+//! and `run/passes/` adds the rehearsal. A probe may be *redirected* to another server than its client would choose.
 
 use std::time::Duration;
 

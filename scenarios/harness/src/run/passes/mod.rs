@@ -1,11 +1,11 @@
 //! Decides which executions a seed needs. A *pass* is one execution with its faults, and a *rehearsal* one without.
-//! Each of three doubts can repeat a seed, and [`merge`] then keeps the evidence of both executions.
+//! Each of three doubts can repeat a seed, and [`merge`] then keeps the evidence of all executions.
 //!
 //! | doubt | control | repetition |
 //! | --- | --- | --- |
 //! | something does not work after the faults | it works in a rehearsal | waits for it |
-//! | a server is stuck that has stayed up after a disk error | the repetitions themselves | two, which restart it at different times |
-//! | the run fails, and faults have struck during its setup | a rehearsal cannot repeat the setup | has no such faults |
+//! | a live server is stuck after a disk error | the repetitions | two, which restart it at different times |
+//! | the run fails after faults during its setup | a rehearsal cannot repeat the setup | has no such faults |
 //!
 //! Each repetition may have the doubts above it again, so a seed has at most twelve passes, and six more for each class
 //! of requests whose errors only a waiting pass has seen. All choices here follow from the request and the results so

@@ -22,8 +22,6 @@ pub(crate) struct RetransmissionTimer {
     progress: u64,
     /// The time by which the timeout exceeds the smoothed round trip.
     margin: u64,
-    /// When the margin last changed.
-    margin_changed: u64,
     /// The time without progress after which the connection breaks.
     pub(super) limit: u64,
 }
@@ -36,13 +34,12 @@ impl RetransmissionTimer {
             started: None,
             progress: 0,
             margin: MIN_MARGIN,
-            margin_changed: 0,
             limit: USER_TIMEOUT,
         }
     }
 
-    /// Updates the interval with a measured round trip.
-    pub(crate) fn measure(&mut self, trip: u64, now: u64) {
+    /// Updates the interval with a measured round trip. `ends_round` is set for one sample of each flight of data.
+    pub(crate) fn measure(&mut self, trip: u64, ends_round: bool) {
         let (smooth, deviation) = match self.measured {
             None => (trip, trip / 2),
             Some((smooth, deviation)) => {
@@ -55,10 +52,8 @@ impl RetransmissionTimer {
         let wanted = (4 * deviation).max(MIN_MARGIN);
         if wanted >= self.margin {
             self.margin = wanted;
-            self.margin_changed = now;
-        } else if now > self.margin_changed + smooth {
+        } else if ends_round {
             self.margin -= (self.margin - wanted) / 4;
-            self.margin_changed = now;
         }
     }
 
@@ -116,7 +111,7 @@ mod tests {
     #[test]
     fn intervals_double_up_to_a_minute_and_the_connection_breaks_after_two() {
         let mut timer = RetransmissionTimer::new();
-        timer.measure(0, 0);
+        timer.measure(0, true);
         timer.start(0);
         let mut tries = Vec::new();
         let end = loop {
@@ -134,8 +129,8 @@ mod tests {
     fn interval_follows_round_trips_and_progress_resets_the_doubling() {
         let mut timer = RetransmissionTimer::new();
         assert_eq!(timer.interval(), INITIAL);
-        for round in 0..100 {
-            timer.measure(SECOND / 2, round * SECOND);
+        for _ in 0..100 {
+            timer.measure(SECOND / 2, true);
         }
         assert_eq!(timer.interval() / 10_000_000, 70);
         timer.start(0);

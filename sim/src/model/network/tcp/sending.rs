@@ -37,6 +37,8 @@ pub(crate) struct Sending {
     /// The most data that was in flight since the last timeout. A window that is not used does not grow.
     most_in_flight: u64,
     before_timeout: Option<BeforeTimeout>,
+    /// The end of the data that was in flight when the current round trip began.
+    round_end: u64,
     /// The number of segments that were sent again, and the time of the last segment.
     pub(crate) retransmitted: u32,
     pub(crate) sent_at: u64,
@@ -75,6 +77,7 @@ impl Sending {
             threshold: u64::MAX,
             most_in_flight: 0,
             before_timeout: None,
+            round_end: 0,
             retransmitted: 0,
             sent_at: 0,
             timer: RetransmissionTimer::new(),
@@ -188,7 +191,15 @@ impl Sending {
     /// too, so the timer adapts when the link becomes slower than its interval.
     pub(crate) fn measure(&mut self, echo: Stamp, ack: u64, now: u64) {
         let trip = echo.age(now);
-        self.timer.measure(trip, now);
+        // As on Linux, only an acknowledgement of new data is a sample. Otherwise each copy of a segment that was held
+        // up would count, and the interval would stay long after the link has recovered.
+        if ack > self.acknowledged || self.timer.measured.is_none() {
+            let ends_round = ack > self.round_end;
+            if ends_round {
+                self.round_end = self.top;
+            }
+            self.timer.measure(trip, ends_round);
+        }
         if let Some(before) = self.before_timeout.take_if(|before| ack > before.acknowledged)
             && trip > Stamp::at(before.at).age(now)
         {

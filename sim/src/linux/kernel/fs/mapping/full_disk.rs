@@ -22,13 +22,6 @@ pub(super) enum Space {
     Exceeded,
 }
 
-impl Space {
-    /// Returns the state after a store that did not fit.
-    pub(super) fn after_excess(self) -> Space {
-        if self == Space::Unwatched { self } else { Space::Exceeded }
-    }
-}
-
 impl Mirror {
     pub(super) fn is_on_filled_disk(&self) -> bool {
         with_world(|world| {

@@ -188,10 +188,15 @@ impl Mirror {
                     disk.attributes_mut(self.file.number)
                         .into_iter()
                         .for_each(|it| (it.modified, it.changed) = (time, time));
-                    disk.poke(self.file.number, at + first as u64, &now[first..=last])
+                    let (offset, stored) = (at + first as u64, &now[first..=last]);
+                    if self.space.get() == full_disk::Space::Unwatched {
+                        disk.poke_earlier(self.file.number, offset, stored);
+                        return true;
+                    }
+                    disk.poke(self.file.number, offset, stored)
                 });
                 if !fits {
-                    self.space.update(full_disk::Space::after_excess);
+                    self.space.set(full_disk::Space::Exceeded);
                 }
                 known.entry(at / PAGE).or_insert_with(|| ZEROS.into())[..count].copy_from_slice(now);
             }
