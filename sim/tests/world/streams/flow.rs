@@ -144,7 +144,7 @@ fn timeout_shrinks_again_after_messages_were_held_up() {
             world.release(HERE, b);
         };
         futures::future::join(request(), release).await;
-        for _ in 0..30 {
+        for _ in 0..10 {
             request().await;
         }
         let start = world.now();

@@ -43,6 +43,9 @@ impl RetransmissionTimer {
         let (smooth, deviation) = match self.measured {
             None => (trip, trip / 2),
             Some((smooth, deviation)) => {
+                // One segment that was held up for seconds must not make the next loss cost as long, which it does not
+                // on Linux. If the link stays slow, a few samples raise this bound.
+                let trip = trip.min(2 * (smooth + self.margin));
                 ((7 * smooth + trip) / 8, (3 * deviation + smooth.abs_diff(trip)) / 4)
             }
         };
