@@ -48,7 +48,7 @@ fn a_finished_client_allows_idle_periods() {
     let setup =
         "[[client]]\nname = 'create'\nphase = 'setup'\nrun = ['bash', '-c', 'echo >/dev/tcp/db/7 || true']\n";
     // The node must outlive a stretched storm and the watch.
-    let toml = format!("edition = 3\n{NODE}{setup}{ADAPTER}{PAUSES}").replace("sleep 999", "sleep 9999");
+    let toml = format!("edition = 3\n{NODE}{setup}{ADAPTER}{PAUSES}").replace("'999'", "'9999'");
     let Some(ran) = execute(&toml, SET, "fuzz s.toml --from 0 --seeds 4 -j1 -v") else { return };
     let out = ran.code(0).stdout("failed runs by time-scale").out;
     assert!(!out.contains("condition time-scale"), "{out}");
