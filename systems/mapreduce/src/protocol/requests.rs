@@ -12,6 +12,10 @@ use crate::message::{
     Pong, Task, WorkerId,
 };
 
+/// A task that has run this many times the mean duration is backed up even by a worker that should avoid it. What kept
+/// that worker from the task may have passed, and the only other worker may be a straggler.
+const OVERDUE: u32 = 10;
+
 impl Coordinator {
     pub(super) fn record(&mut self, record: LogRecord, time: Duration, persist: &mut Vec<LogRecord>) {
         self.apply(&record, time);
@@ -90,12 +94,15 @@ impl Coordinator {
         let worker = self.workers.get(&id)?;
         let backups = self.policy.backups.filter(|_| !self.bugs.has(Bug::NoBackups))?;
         let table = if self.maps.is_complete() { &self.reduces } else { &self.maps };
-        let limit = backups.least.max(table.mean()? * backups.percent_of_mean / 100);
+        let mean = table.mean()?;
+        let limit = backups.least.max(mean * backups.percent_of_mean / 100);
         let mut slow = table.without_backup_since(time.checked_sub(limit)?);
-        let has_task = |task: u32| {
-            table.get(task).is_some_and(|state| state.running.iter().any(|running| running.worker == id))
+        let may_back_up = |state: &TaskState| {
+            let is_overdue = state.running.iter().all(|running| running.since + mean * OVERDUE <= time);
+            let has_task = state.running.iter().any(|running| running.worker == id);
+            !has_task && (is_overdue || self.may_execute(worker, state))
         };
-        let slow = slow.find(|task| !has_task(*task) && self.may_get(worker, table, *task))?;
+        let slow = slow.find(|task| table.get(*task).is_some_and(may_back_up))?;
         Some(if self.maps.is_complete() { Task::Reduce(slow) } else { Task::Map(slow) })
     }
 
