@@ -145,17 +145,17 @@ mod tests {
 
     #[test]
     fn only_a_clear_growth_of_errors_is_worse() {
-        let judge = |after: LoadSample, before| after.compared_with(&before, Confidence::Verdict);
+        let compare = |after: LoadSample, before| after.compared_with(&before, Confidence::Verdict);
         let empty = || LoadSample { requests: 0, ..sample(0, 0) };
-        assert_eq!(judge(sample(0, 15), sample(0, 0)), Health::Broken);
-        assert_eq!(judge(sample(90, 75), sample(120, 0)), Health::Broken);
-        assert_eq!(judge(sample(0, 0), sample(0, 0)), Health::Healthy);
-        assert_eq!(judge(sample(0, 5), sample(0, 0)), Health::Healthy);
-        assert_eq!(judge(sample(180, 0), sample(120, 0)), Health::Healthy);
-        assert_eq!(judge(sample(0, 130), sample(120, 0)), Health::Healthy);
-        assert_eq!(judge(sample(0, 200), LoadSample { clients: 1, ..sample(0, 0) }), Health::NoEvidence);
-        assert_eq!(judge(sample(0, 200), empty()), Health::NoEvidence);
-        assert_eq!(judge(empty(), sample(0, 0)), Health::NoEvidence);
+        assert_eq!(compare(sample(0, 15), sample(0, 0)), Health::Broken);
+        assert_eq!(compare(sample(90, 75), sample(120, 0)), Health::Broken);
+        assert_eq!(compare(sample(0, 0), sample(0, 0)), Health::Healthy);
+        assert_eq!(compare(sample(0, 5), sample(0, 0)), Health::Healthy);
+        assert_eq!(compare(sample(180, 0), sample(120, 0)), Health::Healthy);
+        assert_eq!(compare(sample(0, 130), sample(120, 0)), Health::Healthy);
+        assert_eq!(compare(sample(0, 200), LoadSample { clients: 1, ..sample(0, 0) }), Health::NoEvidence);
+        assert_eq!(compare(sample(0, 200), empty()), Health::NoEvidence);
+        assert_eq!(compare(empty(), sample(0, 0)), Health::NoEvidence);
         assert_eq!(sample(90, 75).telling_error(&sample(120, 0)).unwrap(), "refused");
     }
 }

@@ -35,55 +35,52 @@ impl DiskError {
 
 /// Returns the lines about the disk errors of a failed run.
 pub(crate) fn disk_error_lines(outcome: &RunResult) -> Vec<String> {
-    let errors = DiskError::all_of(outcome);
-    if errors.is_empty() || !outcome.verdict.is_failure() {
-        return power_loss_lines(outcome);
+    if !outcome.verdict.is_failure() {
+        return Vec::new();
     }
+    let (mut errors, mut lines) = (DiskError::all_of(outcome), Vec::new());
     let names = errors.iter().map(DiskError::describe).collect::<Vec<_>>().join(" and ");
     if !matches!(outcome.lineage, RunOrigin::Shrunk { .. }) {
-        return vec![format!(
-            "disk errors: the run had {names}; `shrink` shows which faults the failure needs"
-        )];
+        let line = format!("disk errors: the run had {names}; `shrink` shows which faults the failure needs");
+        return if errors.is_empty() { lines } else { vec![line] };
     }
-    let mut lines = vec![format!("disk errors: shrinking could not remove {names}")];
+    if !errors.is_empty() {
+        lines.push(format!("disk errors: shrinking could not remove {names}"));
+    }
     if errors.iter().any(|error| error.kind == Kind::SyncErrors) {
         let why = "Linux may drop the data, and still serve it from the page cache";
         lines.push(format!("  many stores do not survive a failed sync: {why}"));
     }
-    // The failure needs all of these kinds, so it is enough to leave out one. Failed syncs are the first.
-    lines.extend(errors.first().and_then(|error| way_to_leave_out(error, outcome.profile)));
+    if is_down_after_power_loss(outcome) {
+        lines.push("shrinking could not remove a power loss".to_owned());
+        errors.push(DiskError { kind: Kind::PowerLosses, is_drawn: true });
+    }
+    lines.extend(way_to_leave_out(&errors, outcome.profile));
     lines
 }
 
-/// Returns the way forward if a program of a story file does not recover from a power loss. Many servers want to be
-/// repaired by hand then. A wrong answer gets no such advice, since that is what the fault is there to find.
-fn power_loss_lines(outcome: &RunResult) -> Vec<String> {
+/// Returns whether a program of a story file does not recover after a power loss. Many servers want to be repaired by
+/// hand then. A wrong answer gets no advice to leave that fault out, since it is what the fault is there to find.
+fn is_down_after_power_loss(outcome: &RunResult) -> bool {
     use FailureSignature::{Exit, Signal, Stall};
     let is_outage =
         |failure: &Failure| matches!(failure.identity, Exit { .. } | Signal { .. } | Stall { .. });
-    let is_drawn =
-        outcome.tested.exercised.faults.get(&Kind::PowerLosses.written()).is_some_and(|runs| *runs > 0);
-    let is_shrunk = matches!(outcome.lineage, RunOrigin::Shrunk { .. });
-    if !(is_shrunk
-        && is_drawn
+    outcome.tested.exercised.faults.get(&Kind::PowerLosses.written()).is_some_and(|runs| *runs > 0)
         && outcome.profile == StoryKind::StoryFile
-        && outcome.failures.first().is_some_and(is_outage))
-    {
-        return Vec::new();
-    }
-    let edit = way_to_leave_out(&DiskError { kind: Kind::PowerLosses, is_drawn }, outcome.profile);
-    ["shrinking could not remove a power loss".to_owned()].into_iter().chain(edit).collect()
+        && outcome.failures.first().is_some_and(is_outage)
 }
 
-fn way_to_leave_out(error: &DiskError, story_kind: StoryKind) -> Option<String> {
-    let name = error.kind.written();
-    let edit = match (story_kind, error.is_drawn) {
-        (StoryKind::StoryFile, true) => format!("add to [faults]: `except = [\"{name}\"]`"),
+/// Returns the edit that leaves out all these kinds. One may not be enough, since shrinking may have run out of time.
+fn way_to_leave_out(errors: &[DiskError], story_kind: StoryKind) -> Option<String> {
+    let names = Vec::from_iter(errors.iter().map(|error| format!("\"{}\"", error.kind.written()))).join(", ");
+    let edit = match (story_kind, errors.first()?.is_drawn) {
+        (StoryKind::StoryFile, true) => format!("add to [faults]: `except = [{names}]`"),
         (StoryKind::StoryFile, false) => {
-            format!("remove it from the `sequence`; for random faults, write `except = [\"{name}\"]`")
+            format!("remove it from the `sequence`; for random faults, write `except = [{names}]`")
         }
         (StoryKind::Linked | StoryKind::Executables, true) => {
-            format!("add to the weather: `.without(weather::Kind::{:?})`", error.kind)
+            let calls = errors.iter().map(|error| format!(".without(weather::Kind::{:?})", error.kind));
+            format!("add to the weather: `{}`", String::from_iter(calls))
         }
         _ => return None,
     };

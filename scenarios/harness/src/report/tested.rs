@@ -97,9 +97,19 @@ pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
     lines
 }
 
-/// Returns a line for each exit that a disk error or a loss of data has excused.
+/// Returns a line for each exit that a disk error or a loss of data has excused. Nodes with the same exit share one.
 pub(super) fn excuse_lines(tested: &Tested) -> impl Iterator<Item = String> {
-    listed(&tested.excused_exits, &times).map(|exit| format!("excused: {exit}"))
+    let mut by_exit = BTreeMap::<&str, BTreeMap<&str, u64>>::new();
+    for (text, count) in &tested.excused_exits {
+        let (node, exit) = text.split_once(' ').unwrap_or((text, ""));
+        by_exit.entry(exit).or_default().insert(node, *count);
+    }
+    let mut merged = BTreeMap::new();
+    for (exit, nodes) in by_exit {
+        let names = Vec::from_iter(nodes.keys().copied()).join(", ");
+        merged.insert(format!("{names} {exit}"), nodes.values().sum());
+    }
+    listed(&merged, &times).map(|exit| format!("excused: {exit}"))
 }
 
 /// Describes an error. Only a program's own words are in quotes.

@@ -172,13 +172,13 @@ impl RehearsalCache {
                 .unwrap_or_default()
                 .load
         };
-        let judge = |after: &LoadSample, rehearsed: &[LoadSample]| {
+        let compare = |after: &LoadSample, rehearsed: &[LoadSample]| {
             let before = rehearsed.iter().find(|before| before.class == after.class);
             before.map_or(Health::NoEvidence, |before| after.compared_with(before, Confidence::Hint))
         };
         let mut samples = run.examination.suspicions.load.clone();
         samples.retain(|after| {
-            judge(after, &measure(REHEARSAL_SEED, vec![after.class.clone()], 0)) != Health::Healthy
+            compare(after, &measure(REHEARSAL_SEED, vec![after.class.clone()], 0)) != Health::Healthy
         });
         // A story may build another system for each seed, and its load may use something up even without faults.
         let Some(earlier) = samples.iter().map(|sample| sample.earlier).max() else { return Vec::new() };
@@ -189,10 +189,10 @@ impl RehearsalCache {
             }
         }
         let mut own = measure(request.seed, classes, 2 * earlier);
-        if samples.iter().any(|after| judge(after, &own) == Health::NoEvidence) {
+        if samples.iter().any(|after| compare(after, &own) == Health::NoEvidence) {
             run.warn_of_outage(NO_BASELINE);
         }
-        samples.retain(|after| judge(after, &own) == Health::Broken);
+        samples.retain(|after| compare(after, &own) == Health::Broken);
         own.retain(|before| samples.iter().any(|after| after.class == before.class));
         own
     }
