@@ -20,6 +20,7 @@ mod memory;
 mod native_store;
 mod passing;
 mod planner;
+mod reconnection;
 mod recovery;
 mod reports;
 mod sabotage;

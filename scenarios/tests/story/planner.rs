@@ -149,3 +149,32 @@ async fn a_leader_that_clients_cannot_reach_is_no_stall(stage: Stage) {
     };
     cluster.progress(storm / 4).run(Workload::kv(), call).await;
 }
+
+#[story(edition = 3, seeds = 4, native = true)]
+async fn default_faults(stage: Stage) {
+    let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));
+    let nodes = ["n1", "n2", "n3"].map(|name| world.node(name, std::future::pending::<()>));
+    let mut cluster = stage.cluster().servers("n", nodes);
+    if stage.setting("progress", [false, true]) {
+        cluster = cluster.progress(Duration::from_secs(3));
+    }
+    let call = async move |_, op| match op {
+        KvOp::Get { key } => Ok(data.borrow().get(&key).cloned()),
+        KvOp::Put { key, value } => Ok(data.borrow_mut().insert(key, value).and(None)),
+    };
+    cluster.run(Workload::kv(), call).await;
+}
+
+/// A majority whose links lose a fifth of the messages is not connected, and need not make progress.
+#[test]
+fn the_default_faults_spare_the_links_if_progress_is_checked() {
+    let folder = tempfile::tempdir().unwrap();
+    let has_faulty_links = |progress: bool| {
+        (0..30).any(|seed| {
+            let line =
+                format!("run story/planner/default_faults --seed {seed} --setting progress={progress} -v");
+            command(folder.path(), &line).has(0, &[]).text.contains("fault: links")
+        })
+    };
+    assert!(has_faulty_links(false) && !has_faulty_links(true));
+}

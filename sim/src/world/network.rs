@@ -55,10 +55,17 @@ impl World {
     /// Resets the open TCP connections between a node and other nodes, as a firewall that has forgotten them does. Both ends
     /// get `ConnectionReset`. Returns their number.
     pub fn reset_connections(self, node: NodeId) -> usize {
+        self.reset_connections_to(node, None)
+    }
+
+    /// Does the same, but only for the connections to `peer`, if there is one. The peer learns of it a message later.
+    #[doc(hidden)]
+    pub fn reset_connections_to(self, node: NodeId, peer: Option<NodeId>) -> usize {
         with_world(|world| {
             let open = world.net.streams.endpoints.indices(|it| {
                 it.ends.node == node
                     && it.ends.peer != node
+                    && peer.is_none_or(|peer| it.ends.peer == peer)
                     && it.connection.is_open()
                     && !it.connection.has_ended()
             });

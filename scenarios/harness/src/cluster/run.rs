@@ -2,14 +2,15 @@
 
 use std::cell::RefCell;
 use std::future::pending;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
-use futures::future::{LocalBoxFuture, join, join_all};
+use futures::future::{LocalBoxFuture, join, join_all, maybe_done};
 use stormglass_sim::NodeId;
-use stormglass_sim::time::sleep;
+use stormglass_sim::time::{sleep, timeout};
 
 use super::caller::{CallTask, OnServer, UserFunctions};
 use super::client::{ClientSetup, RustClient};
@@ -24,6 +25,7 @@ use super::{Cluster, ConnectionMode};
 use crate::faults::operator::ending_of;
 use crate::history::Level;
 use crate::recovery::{OperationKind, Participant, ProbeScope};
+use crate::story::is_fair;
 use crate::support::printable;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
@@ -36,6 +38,10 @@ const ENGINE_OPERATIONS: u64 = 1200;
 
 /// How long servers are assumed to form their cluster by themselves.
 const FORMING: Duration = Duration::from_secs(1);
+
+/// In edition 3, an unfair schedule may keep a cluster from its first answer only for the `deadline` divided by this. It can
+/// delay an election forever, and a whole deadline of that would cost more than the rest of the run.
+const UNFAIR_START_DIVISOR: u32 = 12;
 
 /// Validates the test, runs its setup, starts the clients, and then passes through the phases.
 pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
@@ -146,6 +152,8 @@ struct ClusterTest {
     clients: Vec<StartedClient>,
     /// For each client, a signal that the cluster has answered it, so that the storm may begin.
     first_answers: Vec<oneshot::Receiver<()>>,
+    /// How long an unfair schedule may delay these answers.
+    unfair_start: Duration,
     last_errors: Rc<RefCell<Vec<LastError>>>,
     monitors: Rc<[InvariantMonitor]>,
     is_history_valid: Box<dyn Fn() -> bool>,
@@ -174,7 +182,11 @@ impl ClusterTest {
         if pace.pause.is_zero() {
             return Err("the `pause` of clients must not be zero, or virtual time might never pass".into());
         }
-        let weather = cluster.declare_actions(&reachable_servers)?.in_edition(stage.context().edition());
+        let edition = stage.context().edition();
+        let mut weather = cluster.declare_actions(&reachable_servers)?.in_edition(edition);
+        if cluster.progress.is_some() && weather.has_defaults && edition.has_all_faults {
+            weather = weather.without(Kind::Links);
+        }
         let monitor = |invariant: &super::Invariant| match invariant.clone().compile() {
             Ok(invariant) => Ok(InvariantMonitor::new(stage, invariant)),
             Err(error) => Err(printable(&format!("{error}\nin {invariant:?}"))),
@@ -208,6 +220,7 @@ impl ClusterTest {
             client_count,
             clients: Vec::new(),
             first_answers: Vec::new(),
+            unfair_start: cluster.deadline / UNFAIR_START_DIVISOR,
             last_errors,
             monitors,
             is_history_valid: Box::new(|| false),
@@ -298,7 +311,14 @@ impl ClusterTest {
     fn run(&mut self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
             self.stage.context().clients.assign_roles(&self.server_nodes(), &self.client_nodes());
-            let answered = join_all(std::mem::take(&mut self.first_answers));
+            let mut answered = pin!(maybe_done(join_all(std::mem::take(&mut self.first_answers))));
+            let context = self.stage.context();
+            if context.edition().has_all_faults
+                && !is_fair(context.setup.random.get().schedule)
+                && timeout(self.unfair_start, &mut answered).await.is_err()
+            {
+                self.stage.use_fair_schedule();
+            }
             let describe = || {
                 let attempt =
                     self.clients.iter().find_map(|client| self.stage.world().failed_attempt(client.host));

@@ -49,7 +49,7 @@ impl<A> Cluster<A> {
     }
 
     /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within
-    /// `limit`.
+    /// `limit`. The default faults of edition 3 then lack `links`, which may lose or delay any message.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;

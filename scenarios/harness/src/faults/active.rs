@@ -312,6 +312,12 @@ pub(super) fn reset_connections(world: World, node: NodeId) {
     world.reset_connections(node);
 }
 
+/// Resets the connections between two nodes, so that the client notices it first.
+pub(super) fn reset_connections_of_client(world: World, client: NodeId, server: NodeId) {
+    world.note_on(client, &format!("fault: its connections to {} are reset", world.name(server)));
+    world.reset_connections_to(client, Some(server));
+}
+
 pub(super) fn terminate(world: World, node: NodeId) {
     world.terminate(node);
 }

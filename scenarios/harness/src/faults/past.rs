@@ -64,6 +64,7 @@ impl PastEvents {
             (EventSource::All, _)
             | (EventSource::Disk, Action::Changes { .. })
             | (EventSource::Log, Action::Printed(_))
+            | (EventSource::Connections, Action::Connects(_))
             | (EventSource::Network, Action::Connects(_) | Action::Sent { .. }) => true,
             (EventSource::Recovery, Action::Changes { .. }) => self.recovering.contains(&event.node),
             (EventSource::LargeMessages, Action::Sent { to, bytes }) => {

@@ -120,6 +120,8 @@ pub(super) enum EventSource {
     Recovery,
     Log,
     Network,
+    /// The attempts to open a TCP connection.
+    Connections,
     /// Unusually large messages between servers, such as those of a snapshot.
     LargeMessages,
 }

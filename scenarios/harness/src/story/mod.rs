@@ -270,8 +270,7 @@ impl Story {
 
     /// Returns the schedule under which the story runs if this one is asked for.
     pub(crate) fn schedule(&self, requested: Schedule) -> Schedule {
-        let is_fair = matches!(requested, Schedule::Fifo | Schedule::Random);
-        if self.requires_fair_schedule && !is_fair { Schedule::default() } else { requested }
+        if self.requires_fair_schedule && !is_fair(requested) { Schedule::default() } else { requested }
     }
 
     pub(crate) fn threads(&self) -> ThreadPolicy {
@@ -325,6 +324,11 @@ impl Story {
     pub fn timed(self) -> Story {
         self.requires_fair_schedule()
     }
+}
+
+/// Returns whether a schedule soon runs every task that is ready.
+pub(crate) fn is_fair(schedule: Schedule) -> bool {
+    matches!(schedule, Schedule::Fifo | Schedule::Random)
 }
 
 impl fmt::Debug for Story {

@@ -68,7 +68,7 @@ pub struct Weather {
     /// One bit for each kind that the test has removed on purpose.
     removed: u32,
     /// Whether the test began with the default kinds, which depend on the edition.
-    has_defaults: bool,
+    pub(crate) has_defaults: bool,
     /// Whether the test has not chosen the duration, so that a seed may stretch it.
     pub(crate) may_stretch: bool,
     /// Whether clock faults may stop a clock.

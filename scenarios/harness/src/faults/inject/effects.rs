@@ -157,6 +157,13 @@ impl Injector {
                 self.trace_fault(due, node, &format!("its disk is full for {}", span(left)));
                 vec![Effect::Full(node)]
             }
+            Kind::Resets if due.is_drawn() && !due.fault.targets.others.is_empty() => {
+                return due
+                    .nodes
+                    .others
+                    .iter()
+                    .for_each(|client| active::reset_connections_of_client(world, *client, node));
+            }
             Kind::Resets => return active::reset_connections(world, node),
             Kind::SlowNodes => {
                 // From 25 ms to 1.6 s.

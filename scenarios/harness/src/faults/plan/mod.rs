@@ -11,6 +11,7 @@ mod events;
 pub(crate) mod mix;
 mod periodic;
 mod rare;
+mod reconnection;
 pub(crate) mod repeat;
 mod rotation;
 mod strategy;
@@ -52,6 +53,12 @@ pub(crate) struct PlanInputs<'a> {
 }
 
 impl PlanInputs<'_> {
+    /// Returns the percentage of partitions that cut only one direction or some of the links. Those are the ones that
+    /// keep a connected majority from making progress, so a test of that gets many.
+    fn partial_cuts(&self, usual: u64) -> u64 {
+        if self.checks_progress { 60 } else { usual }
+    }
+
     /// Adapts the rates that a planner has drawn to `is_lossy` and `has_all_faults`.
     fn adapt_rates(&self, rates: &mut FaultRates) {
         if self.is_lossy {

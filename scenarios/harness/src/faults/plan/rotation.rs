@@ -21,9 +21,6 @@ const COMMON_SERVER: usize = 1;
 const MAX_TURNS: u32 = 30;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
-/// The percentage of turns whose partitions cut only one direction or some of the links.
-const PARTIAL_CUTS: u64 = 5;
-
 /// The settings that stay the same while servers take turns at being unavailable.
 struct Rotation {
     /// The fault that makes the minority unavailable.
@@ -35,6 +32,8 @@ struct Rotation {
     stalls: bool,
     /// The fault that restarts the server that is in both the old and the new quorum.
     restart: Option<Kind>,
+    /// The percentage of turns whose partitions cut only one direction or some of the links.
+    partial_cuts: u64,
     /// The disk fault to inject into the common server shortly before `restart`.
     prelude: Option<Kind>,
     /// The base duration, usually that of the storm. All other durations are fractions of it.
@@ -94,7 +93,16 @@ impl Rotation {
         let cuts_off = away == Pauses && weather.has(Partitions) && rng.percent(80);
         let stalls = away == Partitions && restart.is_none() && weather.has(Stalls) && rng.percent(50);
         let servers = group.iter().map(|server| world.name(*server)).collect();
-        Some(Rotation { away, servers, cuts_off, stalls, restart, prelude, scale })
+        Some(Rotation {
+            away,
+            servers,
+            cuts_off,
+            stalls,
+            restart,
+            partial_cuts: inputs.partial_cuts(5),
+            prelude,
+            scale,
+        })
     }
 
     /// Plans one turn: the optional faults that the settings name, and last the absence of the leader's minority.
@@ -107,7 +115,7 @@ impl Rotation {
             let among = self.servers.clone();
             let targets = FaultTargets { among, ..FaultTargets::ranks(order, ranks.to_vec()) };
             let fault = Fault::new(kind, targets, lasts, random);
-            TimedFault::new(at, fault.with_drawn_shape(&mut SmallRng(random), PARTIAL_CUTS))
+            TimedFault::new(at, fault.with_drawn_shape(&mut SmallRng(random), self.partial_cuts))
         };
         let mut strikes = Vec::new();
         if let Some(restart) = self.restart

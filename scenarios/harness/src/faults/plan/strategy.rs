@@ -10,7 +10,9 @@ use super::mix::Strategy::{self, CatchUp, Elections, Episodes, Events, Rotation,
 use super::mix::StrategyMix;
 use super::timeline::{TimedFault, Timeline};
 use super::walk::WalkPlanner;
-use super::{LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, rotation};
+use super::{
+    LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, reconnection, rotation,
+};
 use crate::faults::planner::Planner;
 use crate::support::{RandomStream, SmallRng};
 use crate::weather::{FaultPlan, Kind, PointCrashes, Weather, draw_duration};
@@ -20,6 +22,10 @@ const LONG_STORM: Duration = Duration::from_secs(40);
 
 /// The most times that a long storm repeats the faults of a short one.
 const MAX_REPEATS: u32 = 50;
+
+/// The percentage of a cluster's seeds in which the default faults have no disk errors and no slow nodes. A bug of a
+/// protocol often needs several crashes in a row, which a mix of all kinds rarely produces.
+const SOUND_DISKS: u64 = 50;
 
 impl StormPlan {
     /// Draws a storm: its strategy, its length, the faults that occur at a rate, and then the planners.
@@ -31,6 +37,9 @@ impl StormPlan {
         let mut inputs = *inputs;
         if matches!(strategy, Events | Rotation | Elections) && rng.percent(30) {
             inputs.weather = without_restarts(inputs.weather);
+        }
+        if inputs.has_all_faults && !inputs.topology.quorum_groups().is_empty() && rng.percent(SOUND_DISKS) {
+            inputs.weather = without_disk_faults(inputs.weather);
         }
         let mut drawn = FaultPlan::draw(&inputs.weather, inputs.world);
         let scale = draw_scale(&inputs, drawn.lasts, rng);
@@ -89,6 +98,7 @@ fn draw_planners(
     }
     planners.insert(0, Timeline::boxed(timed));
     planners.extend(administration::draw(inputs, times, rng));
+    planners.extend(reconnection::draw(inputs, times, rng));
     (planners, wants_reads)
 }
 
@@ -123,6 +133,15 @@ fn without_restarts(weather: Weather) -> Weather {
     }
     let restarts = |kind: &Kind| kind.is_outage() && !matches!(kind, Kind::Pauses | Kind::Upgrades);
     Kind::all().filter(restarts).fold(weather.without(Kind::CrashPoints), Weather::without)
+}
+
+/// Removes the faults that make a disk fail or a node slow, unless the test has listed its kinds or has no crashes.
+fn without_disk_faults(weather: Weather) -> Weather {
+    let has_crashes = !weather.allowed(&[Kind::Crashes, Kind::PowerLosses]).is_empty();
+    if weather.every_kind || !weather.has_defaults || !has_crashes {
+        return weather;
+    }
+    [Kind::Disks, Kind::FullDisks, Kind::SlowNodes].into_iter().fold(weather, Weather::without)
 }
 
 /// Draws the base duration, of which the durations of faults are fractions.
@@ -175,7 +194,23 @@ fn draw_rates(
     let uses_tcp = topology.servers.iter().any(|server| world.has_ever_listened(*server));
     if weather.has(Kind::Links) && !inputs.checks_progress && rng.percent(if uses_tcp { 4 } else { 40 }) {
         rates.link = Some(draw_late_messages(uses_tcp, rng));
+    } else if weather.has(Kind::Links)
+        && !inputs.checks_progress
+        && inputs.has_all_faults
+        && !uses_tcp
+        && rng.percent(20)
+    {
+        rates.link = Some(racing_copies());
     }
+}
+
+/// Returns links on which a copy often overtakes its original by less than a usual timeout. The sender then gets an
+/// answer to either, and has no reason to suspect that its request was executed twice.
+fn racing_copies() -> LinkConfig {
+    let [fastest, fast, slow, slowest] = [1, 5, 20, 150].map(Duration::from_millis);
+    let latency =
+        Latency::TwoHumped { fast: (fastest, fast), slow: (slow, slowest), slow_share: Ratio::percent(30) };
+    LinkConfig { latency, duplicate: Ratio::percent(40), ..LinkConfig::default() }
 }
 
 /// Draws links on which a few messages come up to seconds late, and some arrive twice.

@@ -155,6 +155,22 @@ pub(super) fn hold_thread(weather: &Weather, view: &StormView<'_>, rng: &mut Sma
     vec![PlanStep::Begin(Fault { label: Some(HOLD), ..fault }), PlanStep::Sleep(lasts), PlanStep::End(HOLD)]
 }
 
+/// Draws the kinds of brief faults of a walk: three, and perhaps a disk error besides.
+fn draw_brief_faults(inputs: &PlanInputs<'_>, servers: &[NodeId], rng: &mut SmallRng) -> Vec<Kind> {
+    let (weather, mut kinds) = (&inputs.weather, BRIEF_FAULTS.to_vec());
+    // A reset does nothing to servers without TCP.
+    kinds.retain(|kind| {
+        *kind != Kind::Resets || servers.iter().any(|node| inputs.world.has_ever_listened(*node))
+    });
+    let mut drawn = Vec::from_iter((0..3).filter_map(|_| pick_kind(weather, rng, &kinds)));
+    // By default, only half of a cluster's seeds have disk errors, so each of those must use them.
+    if inputs.has_all_faults && servers.len() >= 3 && !drawn.iter().any(|kind| kind.fails_disk()) {
+        kinds.retain(|kind| kind.fails_disk());
+        drawn.extend(rng.pick(&weather.allowed(&kinds)));
+    }
+    drawn
+}
+
 impl Planner for WalkPlanner {
     fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>> {
         if view.left.is_zero() || self.rounds > ROUNDS_PER_SCALE * self.times.repeats() + ROUNDS_AHEAD {
@@ -204,15 +220,17 @@ impl WalkPlanner {
             _ if servers.len() < 3 => WalkOdds { exchange: 10, ..ODDS },
             _ => WalkOdds { event: rng.pick(&[40, 60, 85]).unwrap_or(ODDS.event), ..ODDS },
         };
+        let absences = (0..2).filter_map(|_| rng.pick(&absences)).collect();
+        let brief_faults = draw_brief_faults(inputs, &servers, rng);
         Box::new(Self {
             weather,
             has_workload,
             times,
-            odds,
+            odds: WalkOdds { partial_cut: inputs.partial_cuts(odds.partial_cut), ..odds },
             servers,
             minority,
-            absences: (0..2).filter_map(|_| rng.pick(&absences)).collect(),
-            brief_faults: (0..3).filter_map(|_| pick_kind(&weather, rng, BRIEF_FAULTS)).collect(),
+            absences,
+            brief_faults,
             election_line: if strategy == Strategy::Elections { weather.leader_line } else { None },
             write_bits: if rng.percent(25) { 4 } else { 7 },
             rng: SmallRng(rng.below(u64::MAX)),
@@ -286,7 +304,10 @@ impl WalkPlanner {
             let longest = self.times.scale / if kind.restarts() { 160 } else { 20 };
             let lasts = self.rng.divide_by_up_to(longest, 32);
             let targets = FaultTargets::at(view.world, &[victim]);
-            steps.push(PlanStep::Begin(Fault::new(kind, targets, lasts, self.rng.below(u64::MAX))));
+            steps.push(PlanStep::Begin(Fault::new(kind, targets.clone(), lasts, self.rng.below(u64::MAX))));
+            if kind == Kind::SyncErrors {
+                steps.extend(self.power_loss_after(lasts, targets));
+            }
         }
         match next {
             NextMinority::Empty | NextMinority::Same => return steps,
@@ -295,6 +316,17 @@ impl WalkPlanner {
         }
         self.send_away(present, view, &mut steps);
         steps
+    }
+
+    /// Perhaps plans a power loss right after the failed syncs of a replica. Its next sync would store the dropped
+    /// pages again, and so hide that it has ignored the error. The round's exchange then coincides with the power loss.
+    fn power_loss_after(&mut self, errors_last: Duration, victim: FaultTargets) -> Vec<PlanStep> {
+        if self.servers.len() < 3 || !self.weather.allows(Kind::PowerLosses) || !self.rng.percent(60) {
+            return Vec::new();
+        }
+        let lasts = self.rng.divide_by_up_to(self.times.scale / 160, 32);
+        let loss = Fault::new(Kind::PowerLosses, victim, lasts, self.rng.below(u64::MAX));
+        vec![PlanStep::Sleep(errors_last + Duration::from_micros(1)), PlanStep::Begin(loss)]
     }
 
     /// Puts the leader first in `present`. Picks the server of the event, a newly elected leader, or a random one.

@@ -21,14 +21,20 @@ const SECOND: Duration = Duration::from_secs(1);
 /// The time in which the requests in flight end, before the events of an idle second are counted.
 const SETTLE: Duration = Duration::from_millis(250);
 
-/// On average, idle periods may add the events of this many busy seconds to a run, which is about half of its events.
-const BUDGET_OF_CLUSTER: u64 = 10;
+/// The events that idle periods may add to a run, on average.
+#[derive(Clone, Copy)]
+struct IdleBudget {
+    /// The events of this many busy seconds.
+    busy_seconds: u64,
+    /// What any run may add.
+    min_events: u64,
+}
+
+/// That is about a quarter of a run's events.
+const BUDGET_OF_CLUSTER: IdleBudget = IdleBudget { busy_seconds: 5, min_events: 5000 };
 
 /// A single server may add more, since its timers are all that it does by itself.
-const BUDGET_OF_SINGLE_SERVER: u64 = 20;
-
-/// Any run may add this many events.
-const MIN_BUDGET: u64 = 15_000;
+const BUDGET_OF_SINGLE_SERVER: IdleBudget = IdleBudget { busy_seconds: 20, min_events: 15_000 };
 
 /// No run may exceed its budget by more than this factor.
 const MAX_EXCESS: u64 = 20;
@@ -37,8 +43,7 @@ const MAX_EXCESS: u64 = 20;
 pub(super) struct WantedScale {
     scale: Condition,
     storm: Duration,
-    /// The budget for idle periods, in busy seconds.
-    budget: u64,
+    budget: IdleBudget,
     /// The events of an idle second, or `None` if the user has set the scale, so that its cost does not matter.
     idle_events: Option<u64>,
 }
@@ -111,7 +116,7 @@ impl FaultControl {
     /// Returns the largest scale up to the wanted one that this seed can afford, given the events of a busy second.
     fn affordable_scale(&self, wanted: &WantedScale, busy_events: u64) -> Condition {
         let Some(idle_events) = wanted.idle_events else { return wanted.scale };
-        let budget = MIN_BUDGET.max(wanted.budget * busy_events);
+        let budget = wanted.budget.min_events.max(wanted.budget.busy_seconds * busy_events);
         // One seed in n may spend n times the budget, so a long campaign has some seeds with an expensive scale.
         let percentile = 1 + RandomStream::Weather("idle price").open(self.world).below(100);
         let max_events = (budget * 100 / percentile).min(MAX_EXCESS * budget);
