@@ -149,6 +149,7 @@ struct Shared<G: Ghost> {
     clock: Box<dyn Fn() -> Duration>,
     /// The latest time in the history.
     latest: Cell<Duration>,
+    hides_operations: Cell<bool>,
     state: RefCell<State<G>>,
 }
 
@@ -164,8 +165,8 @@ impl<G: Ghost> Probe<G> {
             callers: FxHashMap::default(),
             violation: None,
         };
-        let (clock, latest) = (Box::new(clock), Cell::default());
-        Probe(Some(Rc::new(Shared { clock, latest, state: RefCell::new(state) })))
+        let (clock, (latest, hides_operations)) = (Box::new(clock), Default::default());
+        Probe(Some(Rc::new(Shared { clock, latest, hides_operations, state: RefCell::new(state) })))
     }
 
     /// Makes a probe that records and checks nothing.
@@ -177,6 +178,11 @@ impl<G: Ghost> Probe<G> {
     #[deprecated(since = "0.2.0", note = "renamed to `disabled`")]
     pub fn blind() -> Self {
         Self::disabled()
+    }
+
+    /// Keeps the clients' operations out of the trace and the counts of the run, because a cluster test records them.
+    pub fn hide_operations(&self) {
+        self.0.iter().for_each(|shared| shared.hides_operations.set(true));
     }
 
     /// Checks and records an observation. A disabled probe does not call `seen`.
@@ -195,7 +201,7 @@ impl<G: Ghost> Probe<G> {
                 callers.entry(client).or_insert_with(|| Caller { node: node::name(), since: call });
             }
             history.push(Operation { client, op: op(), call, ret: None });
-            trace_operation::<G>("call", history.len() - 1, &history[history.len() - 1]);
+            shared.trace_operation("call", history.len() - 1, &history[history.len() - 1]);
             history.len() - 1
         }))
     }
@@ -215,7 +221,7 @@ impl<G: Ghost> Probe<G> {
             let operation = &mut shared.state.borrow_mut().history[index];
             let seen = G::returned(&operation.op, &outcome);
             operation.ret = Some((shared.next_time(), outcome));
-            trace_operation::<G>("return", index, operation);
+            shared.trace_operation("return", index, operation);
             seen
         };
         shared.observe(seen);
@@ -288,15 +294,18 @@ impl<G: Ghost> Shared<G> {
             state.violation.get_or_insert((now, violation));
         }
     }
-}
 
-/// Counts the call or the return of an operation, and writes it to the trace, if there is one.
-fn trace_operation<G: Ghost>(stage: &str, index: usize, operation: &Operation<G::Op, G::Outcome>) {
-    stormglass_sim::activity::count_operation(operation.client, stage);
-    if trace::is_written() {
-        let outcome = operation.ret.as_ref().map(|(_, outcome)| outcome);
-        let text = G::describe(&operation.op, outcome);
-        trace::operation(operation.client, index as u64, stage, &text);
+    /// Counts the call or the return of an operation, and writes it to the trace, if there is one.
+    fn trace_operation(&self, stage: &str, index: usize, operation: &Operation<G::Op, G::Outcome>) {
+        if self.hides_operations.get() {
+            return;
+        }
+        stormglass_sim::activity::count_operation(operation.client, stage);
+        if trace::is_written() {
+            let outcome = operation.ret.as_ref().map(|(_, outcome)| outcome);
+            let text = G::describe(&operation.op, outcome);
+            trace::operation(operation.client, index as u64, stage, &text);
+        }
     }
 }
 

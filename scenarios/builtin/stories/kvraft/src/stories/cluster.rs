@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
-use stormglass_harness::weather::{Profile, Weather};
+use stormglass_harness::weather::Profile;
 use stormglass_kit as kit;
 use stormglass_kit::{ClientHandle, Clients, Work};
 use stormglass_kvraft::bugs::{Bug, Bugs};
@@ -43,13 +43,20 @@ impl Cluster {
         Cluster::with_rooms(stage, plan, move |_| sessions)
     }
 
-    /// Starts servers, each with its own maximum number of sessions for when it is the leader. All properties
-    /// of Raft and of the store are checked after every step, and the history of all clients at the end.
+    /// Does the same as [`start`](Cluster::start), and checks the history of all clients at the end.
     pub(super) fn with_rooms(
         stage: &Stage,
         plan: Plan,
         room: impl Fn(ServerId) -> usize + 'static,
     ) -> Cluster {
+        let cluster = Cluster::start(stage, plan, room);
+        kit::check_history(stage, &cluster.probe, spec::linearizable);
+        cluster
+    }
+
+    /// Starts servers, each with its own maximum number of sessions for when it is the leader. All properties
+    /// of Raft and of the store are checked after every step.
+    pub(super) fn start(stage: &Stage, plan: Plan, room: impl Fn(ServerId) -> usize + 'static) -> Cluster {
         let world = stage.world();
         let (probe, bugs) = (Probe::new(move || world.now()), kit::planted_bugs::<Bug>(stage));
         let config = server::Config { snapshots: plan.snapshots, sessions: 1, bugs, probe: probe.clone() };
@@ -60,7 +67,6 @@ impl Cluster {
         // After Raft's properties, because a violation there explains those of the store.
         let checked = probe.clone();
         stage.context().evidence.watch_probes(move || kit::check_properties(&checked));
-        kit::check_history(stage, &probe, spec::linearizable);
         Cluster { raft, probe, clients: Clients::new(stage), bugs }
     }
 
@@ -77,17 +83,16 @@ impl Cluster {
 
     /// Starts a client with these timeouts that does `work` once.
     pub(super) fn client_with(&self, reads: ReadPath, retry: Retry, work: impl Work<Client>) {
-        let servers: Vec<String> = self.servers.iter().map(|server| format!("s{}:7000", server.id)).collect();
-        let config = client::Config { retry, reads, bugs: self.bugs, probe: self.probe.clone() };
+        let (servers, config) = (self.addresses(1), client::Config { retry, ..self.clerk_config(reads) });
         self.clients.start(move |handle| {
             let clerk = Clerk::new(servers, config);
             work(Client { handle, clerk })
         });
     }
 
-    /// Injects faults into all servers and clients.
-    pub(super) async fn storm(&self, weather: Weather) {
-        self.stage.storm(weather, &self.nodes(), &self.clients.nodes()).await;
+    /// Returns the configuration of a clerk that has the planted bug, and reports to the observer.
+    pub(super) fn clerk_config(&self, reads: ReadPath) -> client::Config {
+        client::Config { retry: Retry::default(), reads, bugs: self.bugs, probe: self.probe.clone() }
     }
 
     /// Sets one of the labs' networks between clients and servers only.

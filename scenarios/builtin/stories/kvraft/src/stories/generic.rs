@@ -77,15 +77,14 @@ async fn generic(stage: Stage) {
         raft::server::run(config)
     });
     let reads = stage.setting("reads", [ReadPath::Log, ReadPath::Quorum, ReadPath::Lease]);
-    let open = move |first: u64, timeout| {
+    let timeout = settings.client_timeout(&stage);
+    let open = move |first: u64| {
         let mut config = client::Config { reads, bugs, ..client::Config::default() };
         config.retry.patience = timeout;
-        Client(Clerk::new(
-            (0..count).map(|offset| address((first - 1 + offset) % count + 1)).collect(),
-            config,
-        ))
+        Client(Clerk::new((first..=count).chain(1..first).map(address).collect(), config))
     };
-    generic::run(&stage, &settings, operate(&stage, cluster, focus, count), open).await;
+    let cluster = settings.surround(&stage, operate(&stage, cluster, focus, count));
+    generic::run(&stage, cluster, open).await;
 }
 
 fn settings(stage: &Stage, focus: Focus) -> Settings {
@@ -94,10 +93,8 @@ fn settings(stage: &Stage, focus: Focus) -> Settings {
     if matches!(focus, Focus::Progress | Focus::Membership) {
         return Settings::draw(stage, Plain);
     }
-    let mut settings = Settings::draw(
-        stage,
-        stage.setting("faults", [Links, Links, Distance, Distance, Timing, Clocks, Disks]),
-    );
+    let mut settings =
+        Settings::draw(stage, stage.setting("faults", [Links, Links, Links, Timing, Clocks, Disks]));
     // A server with an old configuration keeps starting elections. If timeouts hardly differ, it can take each term just
     // before the only server that could win.
     let needs_pre_vote = focus == Focus::Reconfiguration
@@ -194,7 +191,7 @@ async fn change(server: u64, change: Change) -> Result<(), OpError> {
     (after.term == before.term && after.commit > before.last_index).then_some(()).ok_or(error)
 }
 
-struct Client(Clerk);
+pub(super) struct Client(pub(super) Clerk);
 
 impl generic::Clerk for Client {
     const FEATURES: &[Feature] = &[Feature::Cas, Feature::Append, Feature::Scan];

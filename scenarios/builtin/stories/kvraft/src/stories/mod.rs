@@ -26,7 +26,7 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(clerks::stories());
     stories.extend(handlers::stories());
     stories.extend(costs::stories());
-    stories.extend(swarm::stories());
+    stories.push(swarm::story());
     stories.extend(generic::stories());
     stories.extend(lab_rsm::stories());
     stories.extend(lab::stories());

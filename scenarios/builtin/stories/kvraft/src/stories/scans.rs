@@ -39,7 +39,7 @@ async fn scans(stage: Stage) {
         cluster.client(path, |mut client| async move { scan(&mut client, 20).await });
     }
     let weather = Weather::lasting(millis(200), Duration::from_secs(2));
-    cluster.storm(weather.links().partitions().crashes().max_down(1)).await;
+    stage.storm(weather.links().partitions().crashes(), &cluster.nodes(), &cluster.clients.nodes()).await;
     cluster.finish(Duration::from_secs(60)).await;
 }
 

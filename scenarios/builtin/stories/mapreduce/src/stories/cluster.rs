@@ -72,6 +72,8 @@ impl Cluster {
         let coordinator = add_coordinator(stage, &setup, bugs, &probe, &seen);
         let workers: Vec<NodeId> =
             (0..setup.workers).map(|number| add_worker(world, &setup, number, bugs, &probe, &seen)).collect();
+        // They end with the job.
+        workers.iter().chain([&coordinator]).for_each(|node| stage.allow_exits(*node));
         put_files(world, store, &setup.files);
         for (number, file) in setup.files.iter().enumerate() {
             setup
@@ -233,7 +235,7 @@ fn add_coordinator(stage: &Stage, setup: &Rc<Setup>, bugs: Bugs, probe: &Probe, 
     stage.world().node("coordinator", move || {
         let (mut config, seen, stage) = (config.clone(), seen.clone(), stage.clone());
         if let Some(job) = earlier.clone().filter(|_| !seen.begun.get()) {
-            (config.job, config.probe) = (job, Probe::disabled());
+            (config.job, config.checkpoint, config.probe) = (job, None, Probe::disabled());
         }
         async move {
             loop {
@@ -275,13 +277,14 @@ fn add_worker(
         probe: probe.clone(),
         ..worker::Config::of("coordinator:7000")
     };
-    let seen = seen.clone();
+    let (seen, has_earlier_job) = (seen.clone(), setup.before.is_some());
     world.node(&format!("w{number}"), move || {
         let (config, seen) = (config.clone(), seen.clone());
         async move {
             loop {
                 match worker::run(config.clone()).await {
-                    Ok(()) => {
+                    // Unless only the earlier job has ended, after which the worker starts again.
+                    Ok(()) if !has_earlier_job || config.probe.ghost(|it| it.counts().done) > Some(0) => {
                         seen.left.borrow_mut().insert(number, world.now());
                         return;
                     }
@@ -289,7 +292,7 @@ fn add_worker(
                         seen.alone.borrow_mut().insert(number);
                         return;
                     }
-                    Err(_) => sleep(Duration::from_millis(50)).await,
+                    _ => sleep(Duration::from_millis(50)).await,
                 }
             }
         }

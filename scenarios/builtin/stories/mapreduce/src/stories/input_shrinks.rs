@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_sim::fs::{Calm, OpenOptions};
 use stormglass_sim::time::sleep;
 
 use super::cluster::Cluster;
@@ -29,15 +28,7 @@ async fn run(stage: Stage) {
     sleep(Duration::from_millis(stream.below(800))).await;
     let left = stream.below(content.len() as u64);
     if stage.fault_enabled("cut") {
-        for node in cluster.workers.iter().copied().chain([cluster.store]) {
-            world.disk(node, |disk| {
-                // Some nodes have no copy.
-                if let Ok(handle) = disk.open(&path, OpenOptions::new().write(true), &mut Calm) {
-                    disk.set_len(handle, left, &mut Calm).expect("a disk without faults truncates files");
-                    disk.close(handle);
-                }
-            });
-        }
+        cluster.truncate(&path, left);
     }
     let failure = || cluster.seen.failure.borrow().clone();
     let ended = || failure().is_some() || cluster.counts().done > 0;

@@ -23,6 +23,7 @@ mod store_loses_power;
 mod stragglers;
 mod swarm;
 mod told_of_deaths;
+mod trouble;
 mod unreachable_mapper;
 mod zombie_reducer;
 
@@ -54,7 +55,7 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(coordinator_restarts::stories());
     stories.extend(odd_input::stories());
     stories.extend(scripted::stories());
-    stories.extend(swarm::stories());
+    stories.push(swarm::story());
     stories.extend(lab::stories());
     stories
 }

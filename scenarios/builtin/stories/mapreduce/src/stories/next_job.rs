@@ -34,14 +34,7 @@ async fn run(stage: Stage) {
     if stage.fault_enabled("partition") {
         world.partition_one_way(&cluster.workers[1..], &[cluster.coordinator]);
     }
-    cluster.seen.begun.set(true);
-    // Restarts workers that ended with the first job, too.
-    let ended: Vec<usize> = cluster.seen.left.borrow().keys().copied().collect();
-    let ended = ended.into_iter().map(|worker| cluster.workers[worker]);
-    for node in [cluster.store, cluster.coordinator].into_iter().chain(ended) {
-        world.crash(node);
-        world.restart(node);
-    }
+    cluster.begin_main_job();
     sleep(Duration::from_millis(stream.below(6000))).await;
     world.heal();
     cluster.finish(Duration::from_secs(120)).await;

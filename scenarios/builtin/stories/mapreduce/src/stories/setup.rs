@@ -146,6 +146,15 @@ pub(super) fn between(least: u64, most: u64) -> Costs {
     })
 }
 
+/// Delays the tasks of the first worker by `delay` instead. The first task of each phase is exempt, because no task gets
+/// a backup before one of its phase has completed.
+pub(super) fn with_straggler(usual: Costs, delay: Duration) -> Costs {
+    Rc::new(move |worker, task| match task {
+        Task::Map(1..) | Task::Reduce(1..) if worker == 0 => Box::pin(sleep(delay)),
+        _ => usual(worker, task),
+    })
+}
+
 pub(super) fn address(worker: usize) -> String {
     format!("w{worker}:7100")
 }

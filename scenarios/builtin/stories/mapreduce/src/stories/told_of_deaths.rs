@@ -4,12 +4,10 @@
 use std::time::Duration;
 
 use stormglass_harness::{Stage, Story};
-use stormglass_mapreduce::message::Gone;
-use stormglass_sim::net::rpc;
 use stormglass_sim::time::sleep;
 
 use super::cluster::Cluster;
-use super::setup::{Setup, address, between};
+use super::setup::{Setup, between};
 
 pub(super) const NAME: &str = "mapreduce/told_of_deaths";
 
@@ -31,14 +29,7 @@ async fn run(stage: Stage) {
     sleep(Duration::from_millis(50 + stream.below(500))).await;
     if stage.fault_enabled("crash") {
         world.crash(cluster.workers[0]);
-        // The process that started the worker is on the coordinator's machine.
-        let report = world.spawn_on(cluster.coordinator, async {
-            let gone = Gone { address: address(0) };
-            while rpc::call("coordinator:7000", &gone, Duration::from_secs(1)).await.is_err() {
-                sleep(Duration::from_millis(100)).await;
-            }
-        });
-        drop(report);
+        cluster.report_death(0);
     }
     cluster.finish(Duration::from_secs(60)).await;
 }

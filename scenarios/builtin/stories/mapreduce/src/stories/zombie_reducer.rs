@@ -41,7 +41,7 @@ impl Application for Signed {
     }
 }
 
-fn signed(_: &str, _: &[Bytes]) -> Result<Rc<dyn Application>, String> {
+pub(super) fn signed(_: &str, _: &[Bytes]) -> Result<Rc<dyn Application>, String> {
     Ok(Rc::new(Signed(random_u64())))
 }
 

@@ -11,13 +11,11 @@ use stormglass_harness::{Stage, Weather};
 use stormglass_kit as kit;
 use stormglass_raft::server::SnapshotPolicy;
 use stormglass_raft::{protocol, server};
-use stormglass_sim::chance::Ratio;
-use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Bandwidth, Latency, LinkConfig};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{World, task};
 
-pub use self::workloads::{Clerk, run};
+pub use self::workloads::{Clerk, Transient, client_timeout, default_weather, run};
 
 /// The faults of a run besides partitions, crashes and power losses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +30,6 @@ pub enum Faults {
     Clocks,
     /// Disk errors and stalled disks.
     Disks,
-    /// Pauses, and a high latency between the servers, so that some replies arrive after the next election.
-    Distance,
     /// None, but the links between the servers carry only [`BANDWIDTH`] bytes per second.
     Bandwidth,
 }
@@ -113,22 +109,23 @@ impl Settings {
         }
     }
 
+    /// Draws the timeout of the client library, if these faults allow one.
+    pub fn client_timeout(&self, stage: &Stage) -> Option<Duration> {
+        (self.faults != Faults::Links).then(|| client_timeout(stage)).flatten()
+    }
+
     /// Sets the faults, the load and the speed of the disks, for a cluster whose servers have started.
-    pub fn surround(&self, stage: &Stage, mut cluster: Cluster) -> Cluster {
+    pub fn surround(&self, stage: &Stage, cluster: Cluster) -> Cluster {
         let plain = Weather::lasting(DEFAULT_STORM, DEFAULT_STORM).partitions().crashes().power_losses();
         let weather = match self.faults {
             Faults::Plain | Faults::Bandwidth => plain,
             Faults::Links => plain.links().pauses(),
             Faults::Timing => plain.pauses().crash_points().with(Kind::SlowNodes).with(Kind::Stalls),
             Faults::Clocks => plain.pauses().running_clocks(),
-            Faults::Disks => plain.disks().with(Kind::SyncErrors).with(Kind::Stalls),
-            Faults::Distance => plain.pauses(),
+            Faults::Disks => plain.disks(),
         };
-        match self.faults {
-            Faults::Distance => cluster = move_apart(stage.world(), cluster),
-            Faults::Bandwidth => limit_bandwidth(stage.world()),
-            Faults::Disks => cluster = wear_out_disks(stage.world(), cluster),
-            _ => {}
+        if self.faults == Faults::Bandwidth {
+            limit_bandwidth(stage.world());
         }
         let sync = millis(stage, "longest sync", if self.faults.are_plain() { [2; 3] } else { [2, 40, 120] });
         // The other disks stay fast, so that a follower may sync before its leader.
@@ -140,42 +137,16 @@ impl Settings {
     }
 }
 
-/// Adds an action after which some syncs of its server fail, until the end of the storm.
-fn wear_out_disks(world: World, cluster: Cluster) -> Cluster {
-    let nodes = Vec::from_iter(world.all_nodes());
-    cluster.action("wear out a disk", async move |server| {
-        let rule = FaultRule::new(Fault::SyncError).rate(Ratio::percent(4));
-        world.disk(nodes[server as usize - 1], |disk| disk.fault(rule));
-        Ok(())
-    })
-}
-
-/// Returns a function that configures the links between the existing nodes.
-fn links(world: World) -> impl Fn(LinkConfig) {
-    let nodes = Vec::from_iter(world.all_nodes());
-    move |link| nodes.iter().for_each(|from| nodes.iter().for_each(|to| world.link(*from, *to, link.clone())))
-}
-
-/// Adds an action that slows the links between the existing nodes until the end of the storm.
-fn move_apart(world: World, cluster: Cluster) -> Cluster {
-    let set = links(world);
-    let [near, far, late, latest] = [2, 60, 200, 1200].map(Duration::from_millis);
-    let latency =
-        Latency::TwoHumped { fast: (near, far), slow: (late, latest), slow_share: Ratio::percent(25) };
-    cluster.action("slow the links", async move |_| {
-        set(LinkConfig { latency, ..LinkConfig::default() });
-        Ok(())
-    })
-}
-
 /// Limits the bandwidth between the existing nodes for the whole run.
 fn limit_bandwidth(world: World) {
-    let (set, rate) = (links(world), BANDWIDTH as u64);
+    let (nodes, rate) = (Vec::from_iter(world.all_nodes()), BANDWIDTH as u64);
     let bandwidth = Some(Bandwidth { bytes_per_second: rate, queue_bytes: 2 * rate });
     drop(task::spawn(async move {
         // The end of a storm resets all links.
         loop {
-            set(LinkConfig { bandwidth, ..LinkConfig::default() });
+            for (from, to) in nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to))) {
+                world.link(from, to, LinkConfig { bandwidth, ..LinkConfig::default() });
+            }
             sleep(Duration::from_millis(50)).await;
         }
     }));

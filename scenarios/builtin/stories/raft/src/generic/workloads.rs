@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use stormglass_harness::Stage;
 use stormglass_harness::checker::models::versioned_kv::{Input, Output};
 use stormglass_harness::cluster::{Cluster, Feature, ListOp, OpError, StoreOp, StoreReply, Workload};
+use stormglass_harness::weather::Kind;
+use stormglass_harness::{Stage, Weather};
 
-use super::{Faults, Settings, versions};
+use super::versions;
 
 /// The client of a store.
 pub trait Clerk: 'static {
@@ -20,6 +21,21 @@ pub trait Clerk: 'static {
     fn call_versioned(&mut self, op: Input) -> impl Future<Output = Result<Output, OpError>>;
 }
 
+/// A client that opens a new clerk for each operation, as a command line does.
+pub struct Transient<F>(pub F);
+
+impl<C: Clerk, F: Fn() -> C + 'static> Clerk for Transient<F> {
+    const FEATURES: &[Feature] = C::FEATURES;
+
+    async fn call(&mut self, op: StoreOp) -> Result<StoreReply, OpError> {
+        self.0().call(op).await
+    }
+
+    async fn call_versioned(&mut self, op: Input) -> Result<Output, OpError> {
+        self.0().call_versioned(op).await
+    }
+}
+
 #[derive(Debug)]
 enum Operations {
     Store,
@@ -27,29 +43,26 @@ enum Operations {
     Versions,
 }
 
-/// Draws a workload and runs the test. `open(server, timeout)` creates a client that asks `server` first, and gives up an
-/// operation after `timeout`.
-pub async fn run<C: Clerk>(
-    stage: &Stage,
-    settings: &Settings,
-    cluster: Cluster,
-    open: impl Fn(u64, Option<Duration>) -> C + 'static,
-) {
-    let timeout = stage.setting("client timeout", [None, None, Some(Duration::from_millis(700))]);
-    let (cluster, connect) =
-        (settings.surround(stage, cluster).keep_sessions(), async move |first| Ok(open(first, timeout)));
-    // A copy of a request may still be executed after its client has given up on a refusal.
-    let has_copies = settings.faults == Faults::Links && timeout.is_some();
-    let call = async move |clerk: &mut C, op| match clerk.call(op).await {
-        Err(OpError::Refused) if has_copies => Err(OpError::Unknown),
-        result => result,
-    };
+/// Draws the time after which the client library gives up an operation. If there is one, the faults must not include
+/// `links`: the library could not know whether a copy of its request is still on its way.
+pub fn client_timeout(stage: &Stage) -> Option<Duration> {
+    stage.setting("client timeout", [None, None, Some(Duration::from_millis(700))])
+}
+
+/// Returns the default faults, as far as the [`client_timeout`] allows them.
+pub fn default_weather(stage: &Stage) -> Weather {
+    client_timeout(stage).map_or(Weather::default(), |_| Weather::default().without(Kind::Links))
+}
+
+/// Draws a workload and runs the test. `open(server)` creates a client that asks `server` first.
+pub async fn run<C: Clerk>(stage: &Stage, cluster: Cluster, open: impl Fn(u64) -> C + 'static) {
+    let (cluster, connect) = (cluster.keep_sessions(), async move |first| Ok(open(first)));
     match stage
         .setting("workload", [Operations::Store, Operations::List, Operations::List, Operations::Versions])
     {
-        Operations::Store => cluster.run_with(Workload::store(C::FEATURES.to_vec()), connect, call).await,
+        Operations::Store => cluster.run_with(Workload::store(C::FEATURES.to_vec()), connect, C::call).await,
         Operations::List => {
-            let call = async move |clerk: &mut C, op| Ok(elements(call(clerk, on_text(op)).await?));
+            let call = async |clerk: &mut C, op| Ok(elements(clerk.call(on_text(op)).await?));
             cluster.run_with(Workload::list(), connect, call).await;
         }
         Operations::Versions => versions::run(cluster, connect).await,

@@ -1,19 +1,16 @@
-//! A cluster of Raft servers, optionally with clients of the replicated list. Raft's properties are checked
-//! after every step.
+//! A cluster of Raft servers, whose properties are checked after every step.
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::weather::Weather;
 use stormglass_harness::{Stage, Violation};
 use stormglass_kit as kit;
-use stormglass_kit::{ClientHandle, Clients, Servers, Work};
+use stormglass_kit::Servers;
 use stormglass_raft::bugs::Bug;
 use stormglass_raft::list;
-use stormglass_raft::list::client::{self, Clerk};
 use stormglass_raft::message::{Configuration, Index, ServerId, Term};
 use stormglass_raft::server::{self, ProposalQueue, SnapshotPolicy, StateMachine, Status};
 use stormglass_raft::spec::{self, Probe};
@@ -28,6 +25,8 @@ use super::checksum_machine::{AppliedLog, ChecksumMachine, command};
 pub struct Plan {
     /// Servers in the initial configuration.
     pub founders: u64,
+    /// How many of the founders, counted from the last, begin as learners.
+    pub learners: u64,
     /// Further servers that can be added.
     pub joiners: u64,
     /// The protocol's settings. The ID is set per server.
@@ -59,6 +58,7 @@ impl Plan {
         };
         Plan {
             founders,
+            learners: 0,
             joiners: 0,
             protocol,
             snapshots: SnapshotPolicy::default(),
@@ -78,9 +78,10 @@ impl Plan {
         queue: &ProposalQueue,
     ) -> server::Config<S> {
         let is_founder = config.protocol.id <= self.founders;
-        let voters: BTreeSet<ServerId> = (1..=self.founders).filter(|_| is_founder).collect();
+        let members = (1..=self.founders).filter(|_| is_founder);
+        let (voters, learners) = members.partition(|id| *id <= self.founders - self.learners);
         server::Config {
-            initial: Configuration { voters, ..Configuration::default() },
+            initial: Configuration { voters, learners, ..Configuration::default() },
             storage: storage::Config { segment: self.segment, ..storage::Config::default() },
             patience: self.patience,
             apply_pause: self.apply_pause,
@@ -134,7 +135,6 @@ pub struct RaftCluster {
     /// The number of servers in the initial configuration.
     pub(super) founders: u64,
     pub(super) heartbeat: Duration,
-    clients: Clients,
     /// The last value returned by [`fresh`](RaftCluster::fresh).
     last_value: Rc<Cell<u64>>,
 }
@@ -161,13 +161,12 @@ impl RaftCluster {
         cluster
     }
 
-    /// Starts servers that replicate the list. The clients' history is checked when the run is over.
-    pub(super) fn with_list(stage: &Stage, plan: Plan) -> RaftCluster {
+    /// Starts servers that replicate the list.
+    pub(super) fn of_list(stage: &Stage, plan: Plan) -> RaftCluster {
         let snapshots = plan.snapshots;
         let make =
             move |protocol, peers| server::Config { snapshots, ..list::server::config(protocol, peers) };
         let cluster = RaftCluster::start(stage, plan, AppliedLog::default(), make);
-        kit::check_history(stage, &cluster.probe, spec::linearizable);
         cluster.watch_statuses();
         cluster
     }
@@ -229,19 +228,13 @@ impl RaftCluster {
             nodes: Servers::new(world, nodes),
             founders: plan.founders,
             heartbeat: plan.protocol.heartbeat,
-            clients: Clients::new(stage),
             last_value: Rc::default(),
         }
     }
 
-    /// Starts a client of the list that runs `work` once.
-    pub(super) fn client(&self, lease: bool, work: impl Work<ListClient>) {
-        let servers: Vec<String> = self.servers.iter().map(|server| format!("s{}:7000", server.id)).collect();
-        let config = client::Config { lease, probe: self.probe.clone(), ..client::Config::default() };
-        self.clients.start(move |handle| {
-            let clerk = Clerk::new(servers, config);
-            work(ListClient { handle, clerk })
-        });
+    /// Returns the addresses of all servers, beginning with the one that has this id.
+    pub fn addresses(&self, first: ServerId) -> Vec<String> {
+        kit::addresses_of("s", (first..=self.servers.len() as u64).chain(1..first))
     }
 
     /// Returns the status of the server with this index, if it runs.
@@ -272,11 +265,6 @@ impl RaftCluster {
         timeout(Duration::from_secs(1), queue.propose(command)).await.ok()?.ok()
     }
 
-    /// Runs a storm over all servers and clients.
-    pub(super) async fn storm(&self, weather: Weather) {
-        self.stage.storm(weather, &self.nodes(), &self.clients.nodes()).await;
-    }
-
     /// Reports the events of the run, for the [`sometimes`](stormglass_harness::Story::sometimes) of the story.
     pub fn report_events(&self) {
         report_events(&self.stage, &self.probe, self.servers.len() as u64);
@@ -296,28 +284,4 @@ pub(super) fn report_events(stage: &Stage, probe: &Probe, servers: u64) {
         (counts.read, "a read was served"),
     ];
     kit::report_events(stage, events);
-}
-
-/// A client of the list.
-pub(super) struct ListClient {
-    handle: ClientHandle,
-    clerk: Clerk,
-}
-
-impl ListClient {
-    /// Returns those of `steps` that take place: all, except in a reduced run.
-    pub(super) fn steps<I: IntoIterator>(&self, steps: I) -> impl Iterator<Item = I::Item> + use<I> {
-        self.handle.steps(steps)
-    }
-
-    /// Appends a unique value. If the outcome is unknown, the append stays open in the history.
-    pub(super) async fn append(&mut self) {
-        let value = format!("{}-{}", self.handle.name(), self.handle.next_number());
-        _ = self.handle.perform(format!("append of {value}"), self.clerk.append(&value)).await;
-    }
-
-    /// Reads the list.
-    pub(super) async fn read(&mut self) {
-        _ = self.handle.perform("read", self.clerk.read()).await;
-    }
 }

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use stormglass_harness::cluster::{ListOp, Workload};
+use stormglass_harness::cluster::Workload;
 use stormglass_harness::{Stage, Story, Weather};
 use stormglass_kit::addresses_of;
 use stormglass_raft::list::client::{Clerk, Config};
 use stormglass_raft::{list, protocol, server};
 
 use super::cluster::Plan;
+use super::swarm::call;
 
 const SERVERS: u64 = 3;
 const STORM: Duration = Duration::from_secs(3);
@@ -28,10 +29,6 @@ async fn generic(stage: Stage) {
     });
     let connect =
         async |first| Ok(Clerk::new(addresses_of("s", (first..=SERVERS).chain(1..first)), Config::default()));
-    let call = async |clerk: &mut Clerk, op| match op {
-        ListOp::Read => clerk.read().await?.iter().map(|element| Ok(element.parse()?)).collect(),
-        ListOp::Append { element } => Ok(clerk.append(&element.to_string()).await.map(|()| Vec::new())?),
-    };
     let weather = Weather::lasting(STORM, STORM).partitions().crashes().power_losses().pauses();
     cluster.strict().weather(weather).run_with(Workload::list(), connect, call).await;
 }

@@ -13,7 +13,7 @@ use stormglass_sim::task::spawn;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::background::millis;
-use super::cluster::{Plan, RaftCluster};
+use super::cluster::{Plan, RaftCluster, Server};
 
 const RECOVERY: Duration = Duration::from_secs(20);
 
@@ -37,7 +37,7 @@ pub(super) fn stories() -> Vec<Story> {
 }
 
 /// Returns a random change, which is usually valid.
-pub(super) fn random_change(stream: Stream, config: &Configuration, all: u64) -> Change {
+fn random_change(stream: Stream, config: &Configuration, all: u64) -> Change {
     let any = 1 + stream.below(all);
     let outsiders: Vec<ServerId> =
         (1..=all).filter(|id| !config.voters.contains(id) && !config.learners.contains(id)).collect();
@@ -65,6 +65,27 @@ impl RaftCluster {
         let queue = self.servers[at].queue.clone();
         let asked = timeout(Duration::from_secs(5), async move { queue.change(change).await });
         drop(spawn(asked));
+    }
+
+    /// Requests a snapshot at a server, without waiting for the outcome.
+    pub(super) fn request_snapshot(&self, at: usize) {
+        let queue = self.servers[at].queue.clone();
+        drop(spawn(async move { queue.snapshot_now().await }));
+    }
+
+    /// Asks all servers to hand over their leadership to this one, without waiting for the outcome.
+    pub(super) fn request_transfer(&self, to: usize) {
+        let to = self.servers[to].id;
+        for Server { queue, .. } in self.servers.iter().cloned() {
+            drop(spawn(async move { queue.transfer(Some(to)).await }));
+        }
+    }
+
+    /// Requests random changes from each server that believes it leads, without waiting for the outcomes.
+    pub(super) fn request_changes(&self, _: usize) {
+        for at in self.all().into_iter().filter(|at| self.servers[*at].queue.leads()) {
+            (0..=self.stream().below(2)).for_each(|_| self.change_randomly(at));
+        }
     }
 
     fn change_randomly(&self, at: usize) {

@@ -23,7 +23,7 @@ mod scripted;
 mod server;
 mod snapshots;
 mod statuses;
-mod swarm;
+pub(crate) mod swarm;
 
 use stormglass_harness::Story;
 
@@ -41,7 +41,7 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(rare_pairs::stories());
     stories.extend(losses::stories());
     stories.extend(scripted::stories());
-    stories.extend(swarm::stories());
+    stories.push(swarm::story());
     stories.push(generic::story());
     stories.extend(stormglass_labs::raft::stories::<lab::LabRaft>("raft"));
     stories

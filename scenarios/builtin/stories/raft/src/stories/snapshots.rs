@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use stormglass_harness::{Stage, Story};
+use stormglass_harness::cluster::Workload;
+use stormglass_harness::{Stage, Story, Weather};
 use stormglass_kit::about;
-use stormglass_sim::chance::Ratio;
+use stormglass_raft::list::client::{Clerk, Config};
 use stormglass_sim::net::LinkConfig;
 use stormglass_sim::time::sleep;
 
 use super::background::{late, millis};
 use super::cluster::{Plan, RaftCluster};
+use super::swarm::call;
 
 const RECOVERY: Duration = Duration::from_secs(15);
 
@@ -26,6 +28,7 @@ pub(super) fn stories() -> Vec<Story> {
             "Servers restored from a snapshot recognize resent commands",
             sessions,
         )
+        .edition(2)
         .sometimes("a log was compacted"),
     ]
 }
@@ -78,30 +81,12 @@ async fn lagging(stage: Stage) {
 
 /// Clients resend executed commands to servers that were restored from a snapshot.
 async fn sessions(stage: Stage) {
-    let mut plan = Plan::of(&stage, 3).snapshots(3);
-    plan.segment = 256;
-    let cluster = RaftCluster::with_list(&stage, plan);
-    let stream = cluster.stream();
-    for _ in 0..3 {
-        cluster.client(false, |mut client| async move {
-            for _ in client.steps(0..8) {
-                client.append().await;
-            }
-            client.read().await;
-        });
-    }
-    cluster.world.links(LinkConfig { loss: Ratio::percent(15), ..LinkConfig::default() });
-    for _ in 0..6 {
-        sleep(about(stream, millis(300))).await;
-        let at = cluster.leader(&cluster.all()).unwrap_or(0);
-        if stage.fault_enabled("crash") {
-            cluster.crash(at);
-        }
-        sleep(about(stream, millis(100))).await;
-        cluster.restart(at);
-    }
-    cluster.world.links(LinkConfig::default());
-    stage.clients_finish(RECOVERY).await;
+    let cluster = RaftCluster::of_list(&stage, Plan { segment: 256, ..Plan::of(&stage, 3).snapshots(3) });
+    let known = cluster.clone();
+    let connect = async move |first| Ok(Clerk::new(known.addresses(first), Config::default()));
+    let weather = Weather::lasting(millis(2000), millis(2000)).links().crashes().every_kind();
+    let test = stage.cluster().servers("s", cluster.nodes()).weather(weather).keep_sessions();
+    test.run_with(Workload::list(), connect, call).await;
     cluster.settle(&cluster.all(), RECOVERY).await;
     cluster.rests(RECOVERY).await;
     cluster.report_events();

@@ -1,120 +1,101 @@
-//! The seed draws everything: the number of servers and their settings, the faults, the membership changes
-//! and the clients' operations.
+//! The main story of Raft, a cluster test of the replicated list. Each seed draws the servers' settings and what the
+//! operators do. The harness adds the clients and the faults, and the observer checks Raft's invariants after every step.
 
 use std::time::Duration;
 
+use stormglass_harness::cluster::{Cluster, ListOp, OpError, Workload};
+use stormglass_harness::weather::Kind;
 use stormglass_harness::{Stage, Story, Weather};
-use stormglass_kit::about;
-use stormglass_sim::chance::{Ratio, Stream};
-use stormglass_sim::rand::{below, chance};
-use stormglass_sim::task::spawn;
-use stormglass_sim::time::sleep;
+use stormglass_raft::list::client::{Clerk, Config};
 
 use super::background::millis;
 use super::cluster::{Plan, RaftCluster};
-use super::membership::random_change;
 
-const NAME: &str = "raft/swarm";
-const RECOVERY: Duration = Duration::from_secs(30);
-
-pub(super) fn stories() -> Vec<Story> {
-    vec![
-        Story::new(NAME, "The list is linearizable under all faults and membership changes", swarm)
-            .sometimes("leadership changed")
-            .sometimes("a log was cut")
-            .sometimes("a snapshot was installed")
-            .sometimes("a server restarted")
-            .sometimes("the membership changed")
-            .sometimes("a read was served"),
-    ]
-}
-
-/// Returns random settings, and whether the membership changes.
-fn plan(stage: &Stage, draw: Stream, drifts: bool) -> (Plan, bool) {
-    let mut plan = Plan::of(stage, stage.server_count(3, draw.below(5)));
-    let joiners = draw.below(3);
-    plan.joiners = stage.server_count(0, joiners);
-    let chance = |percent| draw.chance(Ratio::percent(percent));
-    let protocol = &mut plan.protocol;
-    protocol.heartbeat = millis(20 + draw.below(40));
-    protocol.pre_vote = chance(80);
-    protocol.check_quorum = protocol.pre_vote || chance(80);
-    protocol.batch_entries = draw.log_uniform(1.0, 64.0) as usize;
-    protocol.batch_bytes = draw.log_uniform(16.0, 4096.0) as usize;
-    protocol.pipeline = 1 + draw.below(6) as usize;
-    protocol.chunk = draw.log_uniform(16.0, 4096.0) as usize;
-    protocol.drift_ppm = if drifts { 210_000 } else { 1000 };
-    if chance(60) {
-        plan.snapshots.entries = Some(draw.log_uniform(2.0, 100.0) as u64);
-    }
-    plan.patience = Duration::from_nanos(draw.log_uniform(5e7, 2e9) as u64);
-    plan.segment = draw.log_uniform(128.0, 8192.0) as u64;
-    if chance(25) {
-        plan.apply_pause = millis(1 + draw.below(40));
-    }
-    (plan, joiners > 0 || draw.below(3) == 0)
+pub(super) fn story() -> Story {
+    Story::new("raft/swarm", "The list is linearizable under all faults and membership changes", swarm)
+        .edition(3)
+        .sometimes("leadership changed")
+        .sometimes("a log was cut")
+        .sometimes("a snapshot was installed")
+        .sometimes("a server restarted")
+        .sometimes("the membership changed")
+        .sometimes("a read was served")
 }
 
 async fn swarm(stage: Stage) {
-    let draw = stage.world().stream("plan");
-    let drifts = draw.chance(Ratio::percent(30));
-    let (plan, changes) = plan(&stage, draw, drifts);
-    let founders = plan.founders;
-    let cluster = RaftCluster::with_list(&stage, plan);
-    for _ in 0..1 + draw.below(5) {
-        // Leases rely on the bound on clock drift, which the weather respects.
-        let (lease, operations) = (draw.below(2) == 0, 4 + draw.below(12));
-        cluster.client(lease, move |mut client| async move {
-            for _ in client.steps(0..operations) {
-                if chance(Ratio::percent(60)) {
-                    client.append().await;
-                } else {
-                    client.read().await;
-                }
-                sleep(millis(below(150))).await;
-            }
-        });
-    }
-    drop(spawn(operate(cluster.clone(), changes)));
-    let mut weather = Weather::lasting(millis(600), Duration::from_secs(6))
-        .links()
-        .partitions()
-        .crashes()
-        .power_losses()
-        .pauses()
-        .disks()
-        .crash_points()
-        .max_down((founders as usize - 1) / 2);
-    if drifts {
-        weather = weather.running_clocks();
-    }
-    stormglass_kit::warm_up(stage.world()).await;
-    cluster.storm(weather).await;
-    stage.clients_finish(RECOVERY).await;
-    cluster.settle(&cluster.all(), RECOVERY).await;
-    cluster.report_events();
+    let servers = RaftCluster::of_list(&stage, draw_plan(&stage));
+    let (lease, known) = (stage.setting("lease reads", [false, true]), servers.clone());
+    let connect =
+        async move |first| Ok(Clerk::new(known.addresses(first), Config { lease, ..Config::default() }));
+    cluster_test(&servers, Weather::default()).run_with(Workload::list(), connect, call).await;
+    servers.settle(&servers.all(), Duration::from_secs(30)).await;
+    servers.report_events();
 }
 
-/// An operator, who changes the membership, transfers leadership and requests snapshots.
-async fn operate(cluster: RaftCluster, changes: bool) {
-    let stream = cluster.stream();
-    for _ in 0..stream.below(12) {
-        sleep(about(stream, millis(400))).await;
-        let Some(at) = cluster.leader(&cluster.all()) else { continue };
-        let Some(status) = cluster.status(at) else { continue };
-        let queue = cluster.servers[at].queue.clone();
-        let what = stream.below(4);
-        let any = cluster.servers[if what == 1 { cluster.any() } else { at }].queue.clone();
-        let all = cluster.servers.len() as u64;
-        let change = (what > 1 && changes).then(|| random_change(stream, &status.configuration, all));
-        if !cluster.stage.step_enabled("operator") {
-            continue;
-        }
-        match (what, change) {
-            (0, _) => drop(spawn(async move { queue.transfer(None).await })),
-            (1, _) => drop(spawn(async move { any.snapshot_now().await })),
-            (_, Some(change)) => cluster.change(at, change),
-            _ => {}
-        }
+pub(super) async fn call(clerk: &mut Clerk, op: ListOp) -> Result<Vec<u64>, OpError> {
+    match op {
+        ListOp::Read => clerk.read().await?.iter().map(|element| Ok(element.parse()?)).collect(),
+        ListOp::Append { element } => Ok(clerk.append(&element.to_string()).await.map(|()| Vec::new())?),
+    }
+}
+
+/// What a run tests besides safety.
+#[derive(Debug, PartialEq)]
+enum Focus {
+    Safety,
+    /// Operators change the membership.
+    Members,
+    /// With the usual settings, a connected majority always makes progress.
+    Progress,
+}
+
+/// Returns the same value at each call in a run, as every setting does.
+fn focus(stage: &Stage) -> Focus {
+    stage.setting("focus", [Focus::Safety, Focus::Safety, Focus::Members, Focus::Members, Focus::Progress])
+}
+
+/// Draws the settings of the servers. Small limits let a short run reach the code that handles them.
+pub fn draw_plan(stage: &Stage) -> Plan {
+    let mut plan = Plan::of(stage, stage.setting("servers", [3, 3, 3, 5, 5, 4, 2]));
+    plan.snapshots.entries = stage.setting("entries per snapshot", [None, Some(30), Some(8), Some(3)]);
+    plan.segment = stage.setting("log segment", [8192, 512]);
+    // Leases rely on this bound, within which `running_clocks` stay.
+    plan.protocol.drift_ppm = 210_000;
+    match focus(stage) {
+        Focus::Progress => return plan,
+        Focus::Members => plan.joiners = stage.setting("spare servers", [0, 2]),
+        Focus::Safety => {}
+    }
+    // An even number of voters tolerates no more failures than one fewer, so the last server often only learns.
+    plan.learners =
+        u64::from(plan.founders.is_multiple_of(2) && stage.setting("has learner", [false, true, true]));
+    plan.protocol.pre_vote = stage.setting("pre-vote", [true, false]);
+    plan.protocol.check_quorum = stage.setting("check quorum", [true, false]);
+    plan.protocol.batch_entries = stage.setting("batch", [64, 3, 1]);
+    plan.protocol.pipeline = stage.setting("pipeline", [4, 1]);
+    plan.protocol.chunk = stage.setting("chunk", [4096, 512, 96]);
+    plan.patience = stage.setting("peer timeout", [150, 1000, 4000].map(millis));
+    plan.apply_pause = stage.setting("apply pause", [0, 0, 0, 20].map(millis));
+    plan
+}
+
+/// Sets up the test of servers that have the settings of [`draw_plan`], with its faults and its operators.
+pub fn cluster_test(servers: &RaftCluster, weather: Weather) -> Cluster {
+    let stage = &servers.stage;
+    let mut weather = weather.with(Kind::Delays).max_down(stage.setting("max down", [1, 2, 9]));
+    if focus(stage) != Focus::Progress {
+        weather = weather.running_clocks();
+    }
+    // The servers may refuse any of these requests, so only the observer judges their effects.
+    let action = |act: fn(&RaftCluster, usize)| {
+        let servers = servers.clone();
+        async move |server| Ok(act(&servers, server as usize - 1))
+    };
+    let cluster = stage.cluster().servers("s", servers.nodes()).weather(weather).keep_sessions();
+    let cluster = cluster.action("snapshot", action(RaftCluster::request_snapshot));
+    match focus(stage) {
+        Focus::Progress => cluster.progress(Duration::from_secs(3)),
+        Focus::Safety => cluster.action("transfer", action(RaftCluster::request_transfer)),
+        Focus::Members => cluster.action("change members", action(RaftCluster::request_changes)).idle("s"),
     }
 }

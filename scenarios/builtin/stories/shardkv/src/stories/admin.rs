@@ -11,15 +11,13 @@ use stormglass_shardkv::message::{Config, ConfigChange, Gid, Num, Shard};
 use stormglass_shardkv::spec::{Ghost, Observation, Phase};
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
+use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
+pub(super) use stormglass_stories_raft::millis;
 
 use super::client::Client;
 use super::cluster::Cluster;
 use super::scripted::until;
-
-pub(super) fn millis(millis: u64) -> Duration {
-    Duration::from_millis(millis)
-}
 
 /// Returns a network whose messages take 1 to 8 ms.
 pub(super) fn brisk() -> LinkConfig {
@@ -62,20 +60,7 @@ impl Admin {
     }
 
     async fn change(&mut self, what: String, rule: ConfigChange) {
-        let since = self.now();
-        let answer = self.client.perform(what, self.controller.change(rule.clone())).await;
-        let told = match answer {
-            Ok(num) => Ok(num),
-            Err(ControllerError::Refused(why)) => Err(why),
-            Err(ControllerError::NotDone | ControllerError::Unknown) => {
-                unreachable!("there is no total timeout")
-            }
-        };
-        let claim = "each change has a configuration of its own";
-        let is_new = !told.as_ref().is_ok_and(|num| *num <= since);
-        self.client.stage().claim(is_new, claim, || format!("{rule:?} returned {told:?} after {since}"));
-        let by = self.controller.last();
-        self.client.cluster.probe.observe(|| Observation::Decreed { by, rule, since, told });
+        self.client.perform(what, self.client.cluster.decree(&mut self.controller, rule)).await;
     }
 
     pub(super) async fn query(&mut self) -> Config {
@@ -148,6 +133,52 @@ impl Admin {
 }
 
 impl Cluster {
+    /// Has the replicated controller make a change. The observer checks the answer.
+    pub(super) async fn decree(&self, controller: &mut ControllerClient, rule: ConfigChange) {
+        let since = self.probe.ghost(Ghost::current).unwrap_or_default();
+        let told = match controller.change(rule.clone()).await {
+            Ok(num) => Ok(num),
+            Err(ControllerError::Refused(why)) => Err(why),
+            Err(ControllerError::NotDone | ControllerError::Unknown) => {
+                unreachable!("there is no total timeout")
+            }
+        };
+        let claim = "each change has a configuration of its own";
+        let is_new = !told.as_ref().is_ok_and(|num| *num <= since);
+        self.stage.claim(is_new, claim, || format!("{rule:?} returned {told:?} after {since}"));
+        self.probe.observe(|| Observation::Decreed { by: controller.last(), rule, since, told });
+    }
+
+    /// Returns a random change, which may be impossible.
+    pub(super) fn any_change(&self) -> ConfigChange {
+        match below(3) {
+            0 => ConfigChange::Join(self.named(&[self.any_group()])),
+            1 => ConfigChange::Leave(vec![self.any_group()]),
+            _ => ConfigChange::Move(below(self.plan.shards as u64) as usize, self.any_group()),
+        }
+    }
+
+    /// Runs a controller that tries two random changes.
+    pub(super) async fn control(self) {
+        let controller = self.controller();
+        for _ in 0..2 {
+            controller.recover().await;
+            let current = controller.query().await.unwrap_or_default();
+            if let Ok(next) = current.after(&self.any_change(), self.bugs, 0) {
+                controller.change_to(&next).await;
+            }
+        }
+    }
+
+    /// Starts a controller that completes what the others have left unfinished.
+    pub(super) fn inherit(&self) {
+        self.script("heir", |client| async move {
+            let heir = Operator::new(client);
+            let current = heir.complete_posted().await;
+            heir.client.cluster.check_garbage(&current);
+        });
+    }
+
     /// Returns whether every shard is served by its group. The old group may still have a copy.
     pub(super) fn is_settled(&self, config: &Config) -> bool {
         let all = |shard: usize, owner: &Gid| {
@@ -181,6 +212,18 @@ impl Operator {
 
     pub(super) async fn recover(&self) {
         _ = self.client.perform("recovery", self.controller.recover()).await;
+    }
+
+    /// Recovers, and returns the current configuration. Messages of a dead controller may still arrive, so only a
+    /// configuration that was posted before must be carried out.
+    pub(super) async fn complete_posted(&self) -> Config {
+        let posted = self.controller.posted().await.unwrap_or_default();
+        self.recover().await;
+        let current = self.query().await;
+        self.client.stage().claim(current.num >= posted.num, "what was posted is carried out", || {
+            format!("configuration {} is current, {} was posted", current.num, posted.num)
+        });
+        current
     }
 
     /// Changes the configuration, if the change is possible in the current one.

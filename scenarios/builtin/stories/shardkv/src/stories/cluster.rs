@@ -22,6 +22,7 @@ use stormglass_shardkv::message::{Config, Gid};
 use stormglass_shardkv::protocol::LeaseConfig;
 use stormglass_shardkv::server::{ControllerConfig, GroupConfig, run};
 use stormglass_shardkv::spec::{self, Observation, Probe};
+use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 
@@ -51,7 +52,15 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
+    /// Starts the servers, and checks the history of all clients at the end.
     pub(super) fn new(stage: &Stage, plan: Plan) -> Cluster {
+        let cluster = Cluster::of_servers(stage, plan);
+        kit::check_history(stage, &cluster.probe, spec::linearizable);
+        cluster
+    }
+
+    /// Starts the servers, whose properties are checked after every step.
+    pub(super) fn of_servers(stage: &Stage, plan: Plan) -> Cluster {
         let (world, bugs) = (stage.world(), kit::planted_bugs::<Bug>(stage));
         let probe = Probe::new(move || world.now());
         let configs = kv::spec::Probe::new(move || world.now());
@@ -72,12 +81,14 @@ impl Cluster {
                 });
             }
             Design::Store => {
-                let config = kv::server::Config { probe: configs.clone(), ..kv::server::Config::default() };
+                let mut config = kv::server::Config { probe: configs.clone(), ..Default::default() };
+                if plan.is_store_durable {
+                    config.storage = kv::server::Storage::Durable(kv::log::Config::default());
+                }
                 store = Some(world.node("store", move || kit::supervise(config.clone(), kv::server::run)));
             }
         }
         watch(stage, &probe, configs);
-        kit::check_history(stage, &probe, spec::linearizable);
         let gids = plan.groups.clone();
         let cluster = Cluster {
             stage: stage.clone(),
@@ -138,6 +149,11 @@ impl Cluster {
     /// Returns groups with the addresses of their servers, as a join needs them.
     pub(super) fn named(&self, gids: &[Gid]) -> BTreeMap<Gid, Vec<String>> {
         gids.iter().map(|gid| (*gid, self.addresses(*gid))).collect()
+    }
+
+    /// Returns a random group of the plan.
+    pub(super) fn any_group(&self) -> Gid {
+        self.plan.groups[below(self.plan.groups.len() as u64) as usize]
     }
 
     /// Returns the servers of a group.

@@ -176,14 +176,7 @@ async fn die(stage: Stage) {
             sleep(about(draw, millis(150))).await;
             cluster.world.crash(node);
         }
-        // Messages of the dead controller may still arrive. A configuration that is posted after this read
-        // need not be completed by the recovery.
-        let posted = successor.controller.posted().await.unwrap_or_default();
-        successor.recover().await;
-        let current = successor.query().await;
-        cluster.stage.claim(current.num >= posted.num, "what was posted is carried out", || {
-            format!("configuration {} is current, {} was posted", current.num, posted.num)
-        });
+        successor.complete_posted().await;
         let keys = successor.client.keys();
         successor.client.read_all(&keys).await;
     });

@@ -38,7 +38,7 @@ fn peers(name: &str, count: u64) -> BTreeMap<u64, String> {
 }
 
 fn controllers() -> Vec<String> {
-    peers("m", CONTROLLERS).into_values().collect()
+    kit::addresses_of("m", 1..=CONTROLLERS)
 }
 
 struct Sizes {
@@ -92,7 +92,8 @@ async fn generic(stage: Stage) {
         // Three clients that take turns push each other out of the table, so all their writes have unknown outcomes.
         cluster = cluster.partial_outages(PartialOutages::Warn);
     }
-    let open = move |_, timeout| {
+    let timeout = settings.client_timeout(&stage);
+    let open = move |_| {
         let config = client::Config {
             retry: Retry { patience: timeout, ..prompt() },
             bugs,
@@ -100,7 +101,8 @@ async fn generic(stage: Stage) {
         };
         Client(Clerk::new(Directory::controller(controllers()), config))
     };
-    generic::run(&stage, &settings, operate(&stage, cluster, faults, shards, size), open).await;
+    let cluster = settings.surround(&stage, operate(&stage, cluster, faults, shards, size));
+    generic::run(&stage, cluster, open).await;
 }
 
 fn operate(stage: &Stage, cluster: Cluster, faults: Faults, shards: usize, size: u64) -> Cluster {
@@ -154,7 +156,7 @@ async fn change(changes: impl IntoIterator<Item = ConfigChange>) -> Result<(), O
     Ok(())
 }
 
-struct Client(Clerk);
+pub(super) struct Client(pub(super) Clerk);
 
 impl generic::Clerk for Client {
     const FEATURES: &[Feature] = &[Feature::Cas, Feature::Append];

@@ -231,12 +231,7 @@ async fn leases_of_the_dead(stage: Stage) {
             cluster.world.crash(node);
             // Messages of the dead controller may still arrive.
             sleep(millis(20)).await;
-            let posted = successor.controller.posted().await.unwrap_or_default();
-            join(successor.recover(), succeeds(&cluster)).await;
-            let current = successor.query().await;
-            cluster.stage.claim(current.num >= posted.num, "what was posted is carried out", || {
-                format!("configuration {} is current, {} was posted", current.num, posted.num)
-            });
+            join(successor.complete_posted(), succeeds(&cluster)).await;
         }
         let keys = successor.client.keys();
         successor.client.read_all(&keys).await;

@@ -43,6 +43,8 @@ pub(super) struct Plan {
     pub(super) patience: Duration,
     /// The lease that controllers of [`Design::Store`] share.
     pub(super) lease: Option<LeaseConfig>,
+    /// Whether the store of [`Design::Store`] survives a crash.
+    pub(super) is_store_durable: bool,
 }
 
 impl Plan {
@@ -65,6 +67,7 @@ impl Plan {
             heartbeat: Duration::from_millis(100),
             patience: REPLY,
             lease: None,
+            is_store_durable: false,
         }
     }
 

@@ -1,128 +1,117 @@
-//! Stories that draw everything from the seed: the number of servers, the changes of the configuration, the
-//! kinds of faults, and the clients' operations.
+//! The main story of the sharded store, a cluster test in which shards move. Groups either follow a replicated
+//! controller, or are told by controllers that compete. The observer checks the store's invariants after every step.
 
-use std::time::Duration;
-
-use stormglass_harness::{Stage, Story, Weather};
+use futures::future::join_all;
+use stormglass_base::retry::Retry;
+use stormglass_harness::cluster::Cluster as ClusterTest;
+use stormglass_harness::{Stage, Story};
 use stormglass_raft::protocol::ReadProof;
-use stormglass_sim::chance::{Ratio, Stream};
+use stormglass_shardkv::message::ConfigChange;
+use stormglass_shardkv::protocol::LeaseConfig;
+use stormglass_stories_raft::generic::{self, Transient};
 
-use super::admin::{Admin, Operator, millis};
-use super::cluster::Cluster;
-use super::plan::{Design, Plan};
+use super::admin::{Admin, millis};
+use super::cluster::{Cluster, prompt};
+use super::generic::Client;
+use super::plan::Plan;
 
-const CALM: Duration = Duration::from_secs(60);
-
-pub(super) fn stories() -> Vec<Story> {
-    vec![
-        Story::new(
-            "shardkv/swarm",
-            "The store is linearizable under faults and changes of the configuration",
-            followers,
-        )
-        .sometimes("a shard moved")
-        .sometimes("a shard was deleted")
-        .sometimes("a group refused a request for another group's shard"),
-        Story::new("shardkv/swarm_controllers", "The same with competing controllers", store)
-            .sometimes("a shard moved")
-            .sometimes("a put ended as maybe")
-            .sometimes("shardkv: a controller recovers"),
-    ]
+pub(super) fn stories() -> [Story; 2] {
+    let claim = "The store is linearizable under faults and changes of the configuration";
+    let any_design =
+        async |stage: Stage| swarm(&stage, stage.setting("controllers compete", [false, true])).await;
+    let competing = async |stage| swarm(&stage, true).await;
+    let stories = [
+        Story::new("shardkv/swarm", claim, any_design)
+            .sometimes("a shard was deleted")
+            .sometimes("a group refused a request for another group's shard"),
+        Story::new("shardkv/swarm_controllers", "The same with competing controllers", competing)
+            .sometimes("a put ended as maybe"),
+    ];
+    stories
+        .map(|story| story.edition(3).sometimes("a shard moved").sometimes("shardkv: a controller recovers"))
 }
 
-fn plan(stage: &Stage, draw: Stream, design: Design) -> Plan {
-    let mut plan = if design == Design::Store { Plan::store() } else { Plan::followers() };
-    plan = plan.members(stage.server_count(1, 2 * draw.below(2)));
-    plan.shards = 1 + draw.below(8) as usize;
-    let first = if design == Design::Store { 1 } else { 100 };
-    plan.groups = (first..first + 2 + draw.below(3)).collect();
-    plan.heartbeat = millis(40 + draw.below(80));
-    if draw.chance(Ratio::percent(60)) {
-        plan.snapshots = Some(draw.log_uniform(1.0, 40.0) as u64);
+async fn swarm(stage: &Stage, controllers_compete: bool) {
+    let servers = Cluster::of_servers(stage, draw_plan(stage, controllers_compete));
+    servers.probe.hide_operations();
+    let (timeout, mut weather) =
+        (generic::client_timeout(stage), generic::default_weather(stage).max_down(3));
+    if servers.plan.lease.is_some() {
+        weather = weather.running_clocks();
     }
-    // With few clerks or little space per shard, clerks are dropped and shards become full.
-    plan.limits.clerks = draw.log_uniform(2.0, 64.0) as usize;
-    if draw.chance(Ratio::percent(25)) {
-        plan.limits.bytes = draw.log_uniform(50.0, 1000.0) as u64;
+    let mut cluster = stage.cluster().weather(weather);
+    cluster = if controllers_compete { compete(cluster, &servers) } else { follow(cluster, &servers) };
+    for &gid in &servers.plan.groups {
+        let name = format!("g{gid}");
+        cluster = cluster.servers(&name, servers.group(gid).iter().map(|member| member.node)).idle(&name);
     }
-    // Lease reads need clocks with little drift. The faults of these stories do not affect clocks.
-    plan.reads = [None, Some(ReadProof::Quorum), Some(ReadProof::Lease)][draw.below(3) as usize];
+    let known = servers.clone();
+    let open = move || Client(known.clerk_with_retry(Retry { patience: timeout, ..prompt() }));
+    if servers.plan.limits.clerks == 1 {
+        // Clerks that stay would push each other out of so small a table, and most writes would be in doubt.
+        generic::run(stage, cluster, move |_| Transient(open.clone())).await;
+    } else {
+        generic::run(stage, cluster, move |_| open()).await;
+    }
+    if controllers_compete {
+        servers.inherit();
+    } else {
+        servers.script("admin", async |client| Admin::new(client).settles().await);
+    }
+    servers.finish(millis(60_000)).await;
+}
+
+fn draw_plan(stage: &Stage, controllers_compete: bool) -> Plan {
+    let usual = if controllers_compete { Plan::store() } else { Plan::followers() };
+    let mut plan = usual.members(stage.setting("servers per group", [1, 1, 1, 1, 1, 3]));
+    plan.is_store_durable = true;
+    plan.groups = (1..=stage.setting("groups", [2, 3])).collect();
+    plan.shards = stage.setting("shards", [1, 2, 3, 6]);
+    plan.snapshots = stage.setting("entries per snapshot", [None, Some(20), Some(3)]);
+    plan.limits.clerks = stage.setting("clerks per shard", [32, 32, 1]);
+    plan.limits.part = stage.setting("bytes per part", [4096, 64]);
+    let lease = LeaseConfig { duration: millis(300), drift_ppm: 210_000 };
+    plan.lease =
+        controllers_compete.then(|| stage.setting("lease", [false, true]).then_some(lease)).flatten();
+    // Raft's own leases would not survive the clocks that test those of the controllers.
+    let fastest = if plan.lease.is_some() { ReadProof::Quorum } else { ReadProof::Lease };
+    plan.reads = stage.setting("reads", [None, Some(ReadProof::Quorum), Some(fastest)]);
     plan
 }
 
-fn weather(plan: &Plan) -> Weather {
-    Weather::lasting(Duration::from_secs(1), Duration::from_secs(4))
-        .links()
-        .partitions()
-        .crashes()
-        .power_losses()
-        .crash_points()
-        .disks()
-        .pauses()
-        .max_down(plan.members as usize)
-}
-
-/// Starts clients with random numbers of operations, pauses and keys.
-fn clients(cluster: &Cluster, draw: Stream) {
-    let versions = draw.below(2) == 0;
-    for _ in 0..1 + draw.below(4) {
-        let (operations, pace) = (5 + draw.below(21) as usize, millis(draw.below(120)));
-        let some = 1 + draw.below(cluster.plan.shards as u64) as usize;
-        cluster.client(move |client| async move {
-            let keys = client.keys()[..some].to_vec();
-            if versions {
-                client.compete(keys, operations, pace).await
-            } else {
-                client.mix(keys, operations, pace).await
+/// Adds the replicated controller, and operators who give it orders. The last is a join, so that some group remains.
+fn follow(cluster: ClusterTest, servers: &Cluster) -> ClusterTest {
+    let nodes = Vec::from_iter(servers.controllers.iter().map(|member| member.node));
+    let order = |changes: u64, servers: Cluster| {
+        async move |_| {
+            let mut client = servers.controller_client();
+            for _ in 0..changes {
+                servers.decree(&mut client, servers.any_change()).await;
             }
-        });
-    }
+            servers.decree(&mut client, ConfigChange::Join(servers.named(&[servers.any_group()]))).await;
+            Ok(())
+        }
+    };
+    cluster
+        .servers("m", nodes)
+        .setup(order(0, servers.clone()))
+        .action("reconfigure", order(4, servers.clone()))
 }
 
-async fn storm(cluster: &Cluster, weather: Weather) {
-    let clients = cluster.clients.nodes().clone();
-    stormglass_kit::warm_up(cluster.world).await;
-    cluster.stage.storm(weather, &cluster.servers(), &clients).await;
-    cluster.finish(CALM).await;
-}
-
-async fn followers(stage: Stage) {
-    let draw = stage.world().stream("plan");
-    let plan = plan(&stage, draw, Design::Followers(3));
-    let (weather, gids) = (weather(&plan), plan.groups.clone());
-    let cluster = Cluster::new(&stage, plan);
-    clients(&cluster, draw);
-    let (times, pace) = (1 + draw.below(10) as usize, millis(1 + draw.below(300)));
-    cluster.script("admin", move |client| async move {
-        let mut admin = Admin::new(client);
-        admin.join(&gids[..1]).await;
-        admin.shuffle(&gids, times, pace).await;
-        admin.settles().await;
-    });
-    storm(&cluster, weather).await;
-}
-
-async fn store(stage: Stage) {
-    let draw = stage.world().stream("plan");
-    let plan = plan(&stage, draw, Design::Store);
-    let (weather, gids) = (weather(&plan), plan.groups.clone());
-    let cluster = Cluster::new(&stage, plan);
-    clients(&cluster, draw);
-    for number in 0..1 + draw.below(3) {
-        let (times, pace, gids) = (1 + draw.below(6) as usize, millis(1 + draw.below(200)), gids.clone());
-        cluster.script(&format!("boss{number}"), move |client| async move {
-            let mut operator = Operator::new(client);
-            operator.init().await;
-            operator.shuffle(&gids, times, pace).await;
-            operator.recover().await;
-        });
-    }
-    storm(&cluster, weather).await;
-    let checked = cluster.clone();
-    cluster.script("heir", |client| async move {
-        let operator = Operator::new(client);
-        operator.recover().await;
-        checked.check_garbage(&operator.query().await);
-    });
-    cluster.finish(CALM).await;
+/// Adds the store of configurations, and machines on which operators run a controller at the same time.
+fn compete(cluster: ClusterTest, servers: &Cluster) -> ClusterTest {
+    let (world, first, servers) = (servers.world, servers.clone(), servers.clone());
+    // After a crash, a controller completes the change that it may have left half-done.
+    let recover = async |servers: Cluster| {
+        servers.controller().recover().await;
+        std::future::pending::<()>().await
+    };
+    let start = |name, servers: Cluster| world.node(name, move || recover(servers.clone()));
+    let nodes = ["boss1", "boss2", "boss3"].map(|name| start(name, servers.clone()));
+    let cluster = cluster.servers("boss", nodes).idle("boss").servers("store", servers.store);
+    let cluster = cluster.setup(async move |_| Ok(first.controller().init(&first.first()).await));
+    cluster.action("reconfigure", async move |_| {
+        join_all(nodes.iter().map(|node| world.spawn_on(*node, servers.clone().control()))).await;
+        Ok(())
+    })
 }
