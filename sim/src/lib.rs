@@ -203,6 +203,7 @@ pub mod activity {
     };
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
     pub use crate::engine::rules::SimulatorRules;
+    pub use crate::engine::workers::{TaskMode, WorkerSettings};
 }
 
 /// Coverage of a run: the states and messages that followed each other. `Config::coverage` puts it into the outcome.

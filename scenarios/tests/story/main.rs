@@ -18,6 +18,7 @@ mod forks;
 mod load_errors;
 mod memory;
 mod native_store;
+mod parallel;
 mod passing;
 mod planner;
 mod reconnection;

@@ -34,6 +34,7 @@ pub(crate) mod stream;
 mod timeout;
 pub(crate) mod trace;
 pub(crate) mod waits;
+pub(crate) mod workers;
 
 pub(crate) use context::{
     CONTEXT, ContextOfWorld, SPIN_READINGS, ThreadContext, fenced_error, is_simulated, mark_shared_access,

@@ -19,6 +19,7 @@ use super::stream::Stream;
 use super::trace::output::Printed;
 use super::trace::{Trace, code};
 use super::waits::Misses;
+use super::workers::Workers;
 use crate::config::Config;
 use crate::model::network::{Net, Rules};
 use crate::model::random::{Chance, DecisionKind, Ratio, SCHEDULE, StreamId, StreamName, mix, name_hash};
@@ -95,6 +96,7 @@ pub(crate) struct WorldState {
     pub(crate) caught: Caught,
     /// Creates the tokio runtime builder for a process's async main function.
     pub(crate) main_runtime: Option<fn() -> tokio::runtime::Builder>,
+    pub(crate) workers: Workers,
     pub(crate) buggify: bool,
     /// Whether calls travel over byte streams.
     pub(crate) rpc_over_streams: bool,
@@ -161,6 +163,7 @@ impl WorldState {
             activity: Activity::NONE,
             caught: Caught::NONE,
             main_runtime: None,
+            workers: Workers::NONE,
             buggify: false,
             rpc_over_streams: false,
             short_io: Ratio::ZERO,
@@ -204,6 +207,7 @@ impl WorldState {
         self.event_waiters = super::events::Waiters::NONE;
         self.caught = Caught::NONE;
         self.main_runtime = None;
+        self.workers = Workers::NONE;
         self.events = 0;
         self.digest = mix(seed.0);
         self.event_limit = u64::MAX;

@@ -47,7 +47,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use crate::engine::property::found;
-use crate::engine::{is_simulated, panics, with_world};
+use crate::engine::{is_simulated, panics, with_world, workers};
 use crate::linux::linked;
 use crate::world::IntoExit;
 use crate::{FindingKind, NodeId, World, guard};
@@ -164,7 +164,8 @@ impl World {
     ///
     /// `main` is the async function under `#[tokio::main]`, or the whole `main` function. It is called again
     /// at every restart. The process ends when it returns. An async function gets tokio's
-    /// multi-thread runtime in a story of edition 2, and otherwise the current-thread runtime.
+    /// multi-thread runtime in a story from edition 2 on, and otherwise the current-thread runtime. Its tasks overlap only
+    /// if the story sets `workers`, or if the process has `TOKIO_WORKER_THREADS`.
     ///
     /// ```standalone_crate
     /// use std::time::Duration;
@@ -281,6 +282,9 @@ impl World {
             std::panic::panic_any(NEEDS_FORK);
         }
         guard::trial::abandon();
+        if let Some(count) = with_world(|world| world.workers.settings.count) {
+            options.set_default(workers::VARIABLE, count.to_string());
+        }
         let command_line = options.command_line(name);
         let (program, files) = (name.to_owned(), std::mem::take(&mut options.files));
         let main: AnyMain = Arc::new(move || {

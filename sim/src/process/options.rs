@@ -92,6 +92,13 @@ impl Options {
         self
     }
 
+    /// Sets an environment variable, unless these options set or remove it themselves.
+    pub(crate) fn set_default(&mut self, name: &str, value: String) {
+        let cleared = self.environment.iter().rposition(|change| matches!(change, Change::Clear));
+        let change = Change::Set { name: name.into(), value: value.into() };
+        self.environment.insert(cleared.map_or(0, |index| index + 1), change);
+    }
+
     /// Puts a file and its folders on the node's disk, synced, before the first start. A restart finds what the program has
     /// left of it. A relative path begins at `/`.
     pub fn file(mut self, path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> Options {

@@ -161,6 +161,24 @@ impl Sim {
         with_world(|world| world.main_runtime = Some(builder));
     }
 
+    /// Sets the number of tokio's workers in linked processes, and which runtimes get parallel tasks.
+    #[doc(hidden)]
+    pub fn set_workers(&mut self, settings: crate::engine::workers::WorkerSettings) {
+        with_world(|world| world.workers.settings = settings);
+    }
+
+    /// Returns whether the tasks of a linked process could overlap so far.
+    #[doc(hidden)]
+    pub fn task_mode(&self) -> crate::engine::workers::TaskMode {
+        with_world(|world| world.workers.mode)
+    }
+
+    /// Returns why parallel tasks have lacked some of their preemption points, if they have.
+    #[doc(hidden)]
+    pub fn missing_points(&self) -> Option<&'static str> {
+        with_world(|world| world.workers.missing_points)
+    }
+
     /// Runs the world until the future that `f` returns completes, or until a finding. The nodes then stop
     /// where they are, and another `run` continues from there.
     pub fn run<F: Future>(&mut self, f: impl FnOnce(World) -> F) -> Outcome<F::Output> {

@@ -8,6 +8,7 @@ mod scope;
 mod skips;
 mod split;
 mod step;
+mod tokio_versions;
 
 use std::env;
 
@@ -71,7 +72,8 @@ enum Part {
     Systems,
     /// `core`, `end-to-end` and `systems`
     Test,
-    /// The tests of an axum service in `scenarios/external/crates/services/`
+    /// The tests of an axum service in `scenarios/external/crates/services/`, and those of parallel tasks with the oldest
+    /// and the newest tokio
     Services,
     /// Check the framework's machine code against `xtask/code-size.json`, and the costs of seeds against
     /// `xtask/ledger.tsv`
@@ -155,7 +157,8 @@ impl Ci {
                 self.build(format!(
                     "test --manifest-path scenarios/external/crates/services/Cargo.toml --no-default-features --tests {quick}"
                 ))
-                .run_tests(skipped)
+                .run_tests(skipped)?;
+                tokio_versions::steps().into_iter().try_for_each(|step| self.build_of(step).run())
             }
             (Part::Platforms, _) if scope.has("stormglass-frontends") => {
                 platforms::lint()?;

@@ -9,12 +9,12 @@ use clap::Args;
 use super::campaign_pages::write_pages;
 use super::missing_inputs;
 use super::output::{html_folder, input_file, output_file, write_output};
-use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, ShardResult, Workers};
+use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, ShardResult, StoryTally, Workers};
 use crate::report::{self, Overview, SummaryDetail};
 use crate::run::source_coverage::LCOV_HEADER;
 use crate::story::Story;
 use crate::support::claims::resolve;
-use crate::support::{CommandError, CommandResult, FileKind, print_line, shell_word};
+use crate::support::{CommandError, CommandResult, FileKind, print_line, printable, shell_word, wrapped};
 
 /// The size that GitHub accepts for the summary of one step, in bytes. It shows nothing of a larger one.
 const GITHUB_SUMMARY: u64 = 1 << 20;
@@ -140,6 +140,9 @@ impl ReportOptions {
         let detail =
             SummaryDetail { is_verbose: self.verbose, suggests_known: self.verbose || self.known.is_some() };
         let mut text = overview.summary(detail);
+        if self.verbose {
+            text.extend(serial_tasks_note(overview.result));
+        }
         if std::env::var_os("GITHUB_ACTIONS").is_some() {
             text += &report::annotations(overview).join("\n");
         }
@@ -148,6 +151,25 @@ impl ReportOptions {
         results.push(print_line(&overview.ending()).map_err(CommandError::from));
         results.into_iter().collect()
     }
+}
+
+/// Returns what the stories have left untested that have passed while no tasks of tokio could overlap.
+fn serial_tasks_note(result: &CampaignResult) -> Option<String> {
+    let is_serial = |tally: &&StoryTally| {
+        let exercised = &tally.tested.exercised;
+        tally.holds == tally.runs && exercised.had_serial_tasks && !exercised.had_parallel_tasks
+    };
+    let names: Vec<_> =
+        result.stories.iter().filter(is_serial).map(|tally| printable(&tally.story)).collect();
+    let place = match result.stories.len() {
+        _ if names.is_empty() => return None,
+        1 => String::new(),
+        _ => format!(" in {}", names.join(", ")),
+    };
+    let note = format!(
+        "not tested{place}: races between tokio's tasks, because each ran until it waited. Set `workers = 2` to let them overlap"
+    );
+    Some(wrapped(&note, 0) + "\n")
 }
 
 impl From<ReportOptions> for PublishOptions {

@@ -34,6 +34,12 @@ pub(crate) struct UsageCounts {
     /// Whether some run has passed without a fault, although its story has not asked for that.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) passed_without_faults: bool,
+    /// Whether some run had tokio's multi-thread runtime, but no process in which tasks could overlap.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) had_serial_tasks: bool,
+    /// Whether some run had a process in which they could.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) had_parallel_tasks: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +61,8 @@ impl UsageCounts {
         add_values(&mut self.settings, &other.settings);
         add_values(&mut self.conditions, &other.conditions);
         self.passed_without_faults |= other.passed_without_faults;
+        self.had_serial_tasks |= other.had_serial_tasks;
+        self.had_parallel_tasks |= other.had_parallel_tasks;
         for (dimension, values) in &other.excluded_conditions {
             let reasons = self.excluded_conditions.entry(dimension.clone()).or_default();
             for (value, reason) in values {

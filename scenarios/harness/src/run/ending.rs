@@ -45,6 +45,8 @@ impl EndedRun<'_> {
         let executables = sim.executables();
         evidence.note_executed(&executables.usage);
         let activity = sim.activity();
+        let task_mode = sim.task_mode();
+        let missing_points = sim.missing_points();
         let costs = PhaseCosts::new(sim.phase_costs());
         let file_system = sim.file_system_relied_on();
         let story_kind = story.profile().of_run(!executables.usage.is_empty());
@@ -64,7 +66,7 @@ impl EndedRun<'_> {
         collected.facts.ended_at = self.world.now;
         collected.examination.suspicions.clients = collected.facts.client_roles();
         let extent = self.extent();
-        let exercised = exercised::of(context, &collected.facts, &activity);
+        let exercised = exercised::of(context, &collected.facts, &activity, task_mode);
         // A Rust story without servers, such as a test of threads, may have nothing for a fault to strike.
         let lacks_faults = activity.faults.is_empty()
             && story.is_of_user()
@@ -90,6 +92,7 @@ impl EndedRun<'_> {
         tested.absent = executables.absent.into_iter().map(|absent| once(absent.feature)).collect_by_insert();
         tested.file_systems.extend(file_system.map(|model| once(model.name().to_owned())));
         tested.notes.extend(executables.throttled.iter().map(|node| once(limits::throttle_note(node))));
+        tested.notes.extend(missing_points.map(|why| once(missing_points_note(why))));
         tested.shared_starts.extend(self.shared_seed.map(|seed| seed.to_string()));
         for script in &context.faults.log().scripts {
             tested.strategies.extend(script.strategies.iter().cloned().map(once));
@@ -206,6 +209,13 @@ impl EndedRun<'_> {
             examination: collected.examination,
         }
     }
+}
+
+fn missing_points_note(why: &str) -> String {
+    format!(
+        "races between tokio's tasks may stay hidden, because preemption points cannot be placed: {why}. \
+         `stormglass cargo test` compiles points into the program"
+    )
 }
 
 /// Describes the injected faults and the lies of Byzantine nodes, for `RunResult::weather`.

@@ -1,7 +1,7 @@
 //! Finds which of its settings, faults, actions and operations a run has used. Each gets a count of 1 if it was used,
 //! and 0 if it was only possible, so that the sums of a campaign show what no run has exercised.
 
-use stormglass_sim::activity::Activity;
+use stormglass_sim::activity::{Activity, TaskMode};
 
 use crate::outcome::UsageCounts;
 use crate::outcome::verdict::Evidence;
@@ -13,8 +13,17 @@ const LINK_EFFECTS: [&str; 4] =
     ["lost message", "duplicated message", "reordered message", "corrupted message"];
 
 /// Returns what one run has used. The verdict is not known yet, so the run is not counted as failed.
-pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity) -> UsageCounts {
-    let mut usage = UsageCounts::default();
+pub(super) fn of(
+    context: &RunContext,
+    evidence: &Evidence,
+    activity: &Activity,
+    tasks: TaskMode,
+) -> UsageCounts {
+    let mut usage = UsageCounts {
+        had_serial_tasks: tasks == TaskMode::Serial,
+        had_parallel_tasks: tasks == TaskMode::Parallel,
+        ..UsageCounts::default()
+    };
     for (name, drawn) in &*context.settings() {
         let counts = usage.settings.entry(name.clone()).or_default();
         for value in &drawn.values {

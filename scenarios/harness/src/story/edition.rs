@@ -2,12 +2,15 @@
 //! frozen set of defaults that `support/versions.rs` lists.
 
 use stormglass_sim::Sim;
+use stormglass_sim::activity::WorkerSettings;
 use stormglass_sim::fs::FileSystem;
 
 use super::Story;
 use crate::outcome::StoryKind;
 use crate::support::printable;
 use crate::support::versions::Edition;
+
+pub(crate) const NO_WORKERS: &str = "a runtime needs at least one worker";
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoryRules {
@@ -18,6 +21,8 @@ pub(crate) struct StoryRules {
     pub(crate) is_built_in: bool,
     /// A caught panic is allowed if its message or source location contains one of these texts.
     pub(crate) supervised_panics: Vec<&'static str>,
+    /// The number of tokio's worker threads in linked processes, if the story sets it.
+    pub(crate) workers: Option<usize>,
 }
 
 impl StoryRules {
@@ -36,8 +41,14 @@ impl StoryRules {
         }
         if self.edition.has_realistic_defaults {
             sim.set_file_system(FileSystem::Ext4);
+        }
+        if self.edition.has_realistic_defaults || self.workers.is_some() {
             sim.main_runtime(tokio::runtime::Builder::new_multi_thread);
         }
+        sim.set_workers(WorkerSettings {
+            count: self.workers,
+            follows_runtime: self.edition.preempts_own_runtimes,
+        });
     }
 }
 
@@ -77,6 +88,21 @@ impl Story {
     /// Returns whether the user has written the story. `exec` and `maelstrom` build theirs from options.
     pub(crate) fn is_of_user(&self) -> bool {
         !self.rules.is_built_in && matches!(self.profile(), StoryKind::Linked | StoryKind::StoryFile)
+    }
+
+    /// Gives tokio this many worker threads in each linked process, by setting `TOKIO_WORKER_THREADS` there.
+    ///
+    /// With two or more, tasks run in parallel: a worker may stall for up to 4 ms at a lock or between two polls, while
+    /// the others continue. This finds races between tasks, which stay hidden with the default of one worker. With 1, the
+    /// tasks do not overlap even in a runtime that the program builds with more workers.
+    ///
+    /// # Panics
+    /// If `count` is 0.
+    #[track_caller]
+    pub fn workers(mut self, count: usize) -> Story {
+        assert!(count > 0, "{NO_WORKERS}");
+        self.rules.workers = Some(count);
+        self
     }
 
     /// Allows the panics whose message or source location contains one of these texts, as long as

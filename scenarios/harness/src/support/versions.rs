@@ -159,6 +159,8 @@ pub struct Edition {
     pub(crate) completes_actions: bool,
     /// Failed assertions and crashes count although a script restarts the server, and native clients are awaited.
     pub counts_every_failure: bool,
+    /// A runtime that a program builds with several workers has parallel tasks, without the setting `workers`.
+    pub(crate) preempts_own_runtimes: bool,
 }
 
 impl Edition {
@@ -181,6 +183,7 @@ impl Edition {
             needs_local_state: number >= 3,
             completes_actions: number >= 3,
             counts_every_failure: number >= 3,
+            preempts_own_runtimes: number >= 3,
         })
     }
 

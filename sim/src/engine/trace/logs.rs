@@ -65,7 +65,7 @@ pub(crate) struct OfProcess {
 }
 
 impl OfProcess {
-    /// Captures the logs of the running thread, which has just begun. `has_points` says whether the program has preemption points.
+    /// Captures the logs of the running thread, which has just begun. `has_points` says whether it has preemption points.
     pub(crate) fn begin_thread(&self, has_points: bool) {
         IS_IN_PROCESS.set(true);
         SAMPLES_DEBUG.set(!has_points);
@@ -77,6 +77,11 @@ impl OfProcess {
             _ = self.dispatch.set(dispatch(LevelFilter::DEBUG, self.is_replaced.clone()));
         }
         self.dispatch.get().filter(|dispatch| !is_replaced(dispatch)).inspect(|dispatch| install(dispatch));
+    }
+
+    /// Makes the running thread format all messages of the level `DEBUG`, because it has preemption points from now on.
+    pub(crate) fn stop_sampling(&self) {
+        SAMPLES_DEBUG.set(false);
     }
 
     /// Leaves the running thread to a subscriber that another thread has created while this one waited.

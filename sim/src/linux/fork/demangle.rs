@@ -1,6 +1,6 @@
-//! The paths of static variables, from the names of their symbols.
+//! The paths of static variables and functions, from the names of their symbols.
 
-/// Returns the path of a static variable of Rust, in either mangling scheme; `None` for other symbols.
+/// Returns the path of a static variable or a function of Rust, in either mangling scheme; `None` for other symbols.
 pub(super) fn path(symbol: &str) -> Option<String> {
     let demangled = rustc_demangle::try_demangle(symbol).ok()?;
     let (with_hash, path) = (demangled.to_string(), format!("{demangled:#}"));

@@ -1,7 +1,8 @@
-//! What the file of this program says about its static variables: their names, and their values at its start.
+//! What the file of this program says about its functions and static variables: their names, and the values at its start.
 //!
 //! It is read before the first fork, so that a seed does not pay for it.
 
+use std::collections::BTreeMap;
 use std::ffi::{CStr, c_int, c_void};
 use std::fs::File;
 use std::io;
@@ -10,6 +11,7 @@ use std::os::unix::fs::FileExt;
 use std::sync::OnceLock;
 
 use libc::dl_phdr_info;
+use memchr::{memchr, memrchr};
 use object::elf::{self, FileHeader64, Rela64, SectionHeader64, Sym64};
 use object::{LittleEndian as LE, Pod, U64, pod};
 
@@ -128,36 +130,86 @@ fn find_logger() -> io::Result<bool> {
     /// The method in the two manglings of Rust.
     const METHOD: [&[u8]; 2] = [b"$log..Log$GT$3log", b"3log3Log3log"];
     const KNOWN: [&str; 3] = ["NopLogger", "GlobalLogger", "stormglass_sim"];
-    let file = File::open("/proc/self/exe")?;
-    let (_, sections) = sections(&file)?;
-    let table =
-        sections.iter().find(|it| it.sh_type.get(LE) == elf::SHT_SYMTAB).ok_or(io::ErrorKind::NotFound)?;
-    let names = sections.get(table.sh_link.get(LE) as usize).ok_or(io::ErrorKind::InvalidData)?;
-    let (mut buffer, mut done, mut has_own) = (vec![0; 1 << 16], 0, false);
-    while done < names.sh_size.get(LE) {
-        buffer.truncate((names.sh_size.get(LE) - done) as usize);
-        file.read_exact_at(&mut buffer, names.sh_offset.get(LE) + done)?;
-        let whole = buffer.iter().rposition(|byte| *byte == 0).map_or(buffer.len(), |end| end + 1);
-        let occurs = |part: &&[u8]| contains(&buffer[..whole], part);
-        for method in METHOD.into_iter().filter(occurs).map(String::from_utf8_lossy) {
-            for name in
-                String::from_utf8_lossy(&buffer[..whole]).split('\0').filter(|name| name.contains(&*method))
-            {
-                if !KNOWN.iter().any(|known| name.contains(known)) {
-                    return Ok(true);
-                }
-                has_own = true;
-            }
+    let (mut has_own, mut has_other) = (false, false);
+    SymbolTable::open()?.names_with(&METHOD, |_, name| {
+        let is_known = KNOWN.iter().any(|known| name.contains(known));
+        has_own |= is_known;
+        has_other |= !is_known;
+    })?;
+    Ok(has_other || !has_own)
+}
+
+/// A function of this program.
+pub(crate) struct Function {
+    /// The path without angle brackets, which the two manglings of Rust set differently.
+    pub(crate) path: String,
+    pub(crate) code: Range<usize>,
+}
+
+/// Returns the Rust functions whose symbols contain one of these parts, in the order of their addresses.
+pub(crate) fn functions_with(parts: &[&[u8]]) -> io::Result<Vec<Function>> {
+    let table = SymbolTable::open()?;
+    let mut paths = BTreeMap::new();
+    table.names_with(parts, |offset, name| paths.extend(demangle::path(name).map(|path| (offset, path))))?;
+    let base = loaded().dlpi_addr as usize;
+    let mut by_address = BTreeMap::new();
+    records(&table.file, table.symbols.sh_offset.get(LE), table.symbols.sh_size.get(LE), |it: Sym64<LE>| {
+        if it.st_type() == elf::STT_FUNC
+            && let Some(path) = paths.get(&it.st_name.get(LE).into())
+        {
+            let start = base + it.st_value.get(LE) as usize;
+            let code = start..start + it.st_size.get(LE) as usize;
+            by_address.insert(start, Function { path: path.replace(['<', '>'], ""), code });
         }
-        done += whole as u64;
+    })?;
+    Ok(by_address.into_values().collect())
+}
+
+/// The sections of this program's file that have its symbols and their names.
+struct SymbolTable {
+    file: File,
+    symbols: SectionHeader64<LE>,
+    names: SectionHeader64<LE>,
+}
+
+impl SymbolTable {
+    fn open() -> io::Result<SymbolTable> {
+        let file = File::open("/proc/self/exe")?;
+        let (_, sections) = sections(&file)?;
+        let symbols = *sections
+            .iter()
+            .find(|it| it.sh_type.get(LE) == elf::SHT_SYMTAB)
+            .ok_or(io::ErrorKind::NotFound)?;
+        let names = *sections.get(symbols.sh_link.get(LE) as usize).ok_or(io::ErrorKind::InvalidData)?;
+        Ok(SymbolTable { file, symbols, names })
     }
-    Ok(!has_own)
+
+    /// Calls `each` with the offset and the text of every name that contains one of the `parts`.
+    fn names_with(&self, parts: &[&[u8]], mut each: impl FnMut(u64, &str)) -> io::Result<()> {
+        let (mut buffer, mut done) = (vec![0; 1 << 16], 0);
+        while done < self.names.sh_size.get(LE) {
+            buffer.truncate((self.names.sh_size.get(LE) - done) as usize);
+            self.file.read_exact_at(&mut buffer, self.names.sh_offset.get(LE) + done)?;
+            let whole = &buffer[..memrchr(0, &buffer).map_or(buffer.len(), |end| end + 1)];
+            for part in parts {
+                let mut end = 0;
+                while let Some(found) = search(&whole[end..], part).map(|index| end + index) {
+                    let start = memrchr(0, &whole[..found]).map_or(0, |zero| zero + 1);
+                    end = memchr(0, &whole[found..]).map_or(whole.len(), |length| found + length);
+                    each(done + start as u64, &String::from_utf8_lossy(&whole[start..end]));
+                }
+            }
+            done += whole.len() as u64;
+        }
+        Ok(())
+    }
 }
 
 /// Searches with libc, which is fast even if this program is not optimised. A test has megabytes of symbol names.
-fn contains(bytes: &[u8], part: &[u8]) -> bool {
+fn search(bytes: &[u8], part: &[u8]) -> Option<usize> {
     // SAFETY: two valid slices with their lengths.
-    !unsafe { libc::memmem(bytes.as_ptr().cast(), bytes.len(), part.as_ptr().cast(), part.len()) }.is_null()
+    let found = unsafe { libc::memmem(bytes.as_ptr().cast(), bytes.len(), part.as_ptr().cast(), part.len()) };
+    (!found.is_null()).then(|| found.addr() - bytes.as_ptr().addr())
 }
 
 fn sections(file: &File) -> io::Result<(FileHeader64<LE>, Vec<SectionHeader64<LE>>)> {

@@ -136,6 +136,7 @@ fn prepare() {
     notes::given();
     executable::variables();
     may_have_logger();
+    crate::linux::linked::parallel::prepare();
 }
 
 /// Returns the total CPU time of this process's children, including forks, that have exited.

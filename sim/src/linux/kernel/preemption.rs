@@ -40,6 +40,9 @@ const SHORTEST_STALL: u64 = 1000;
 /// The number of a thread's decisions after which its distances begin to grow, so that long runs stay cheap.
 const DENSE_DECISIONS: u64 = 32;
 
+/// The distances suit atomic operations. A point of a thread that has them only at locks and polls stands for this many.
+const SPARSE_POINT: u64 = 8;
+
 /// How the threads of a run are preempted. It only depends on the seed. `docs/internals/processes.md` has the reasons.
 struct Policy {
     /// Distances are log-uniform, at first below two to this power.
@@ -74,7 +77,7 @@ const YIELD: u64 = 1;
 pub(crate) enum Switch {
     Yield,
     Stall(Duration),
-    /// It has passed many points at one instant. This is no decision.
+    /// It has passed many points at one instant, or gives way after an earlier switch. This is no decision.
     Busy(Duration),
 }
 
@@ -123,6 +126,8 @@ pub(crate) struct Pace {
     /// `None` before the first point.
     stream: Cell<Option<StreamId>>,
     decisions: Cell<u64>,
+    /// Whether the thread has points only at locks and polls.
+    pub(crate) is_sparse: Cell<bool>,
     /// The points until the next decision.
     distance: Cell<u64>,
     /// The points that the thread may pass without asking, and how many of them are left.
@@ -144,6 +149,10 @@ impl Pace {
         self.left.get() == 0
     }
 
+    pub(crate) fn points_until_decision(&self) -> u64 {
+        self.distance.get() - self.granted.get() + self.left.get()
+    }
+
     /// Grants more points. Returns the switch that is due first.
     pub(crate) fn renew(&self, node: NodeId, tid: libc::pid_t) -> Option<Switch> {
         with_world(|world| {
@@ -159,6 +168,7 @@ impl Pace {
                     switch = decide(world, stream, &policy);
                 }
                 let distance = policy.distance(world.chance.ahead(stream), self.decisions.get());
+                let distance = if self.is_sparse.get() { distance.div_ceil(SPARSE_POINT) } else { distance };
                 self.distance.set(if world.schedule == Schedule::Fifo { u64::MAX } else { distance });
             }
             self.granted.set(self.distance.get().min(BUSY_POINTS));

@@ -12,7 +12,7 @@ use super::parked::{self, ThreadData};
 use super::statics::Statics;
 use super::thread::Thread;
 use super::waiting::{answer, answer_at_once, wait};
-use super::{LINKED, faults, life, names, points, thread};
+use super::{LINKED, faults, life, names, parallel, points, thread};
 use crate::NodeId;
 use crate::engine::with_world;
 use crate::engine::{CONTEXT, events};
@@ -131,11 +131,20 @@ const FOR_MEMORY: [c_long; 6] = [
 unsafe fn system_call(call: &Call) -> Option<c_long> {
     // SAFETY: the pointers in the call are valid for it, as this function requires.
     let enter = || unsafe { enter_kernel(call) };
-    match ThreadData::of(call) {
+    let result = match ThreadData::of(call) {
         // SAFETY: the data comes from this call.
         Some(data) => unsafe { parked::wait(data, enter) },
         None => enter(),
+    };
+    if is_futex_wake(call) && result.is_some_and(|woken| woken > 0) {
+        parallel::after_wake_up();
     }
+    result
+}
+
+fn is_futex_wake(call: &Call) -> bool {
+    call.number == libc::SYS_futex
+        && call.arguments[1] as c_int & !libc::FUTEX_PRIVATE_FLAG == libc::FUTEX_WAKE
 }
 
 /// # Safety
@@ -259,7 +268,7 @@ const WITH_DESCRIPTOR: [c_long; 20] = {
 /// The arguments must be valid for the call.
 unsafe fn from_outside(call: Call) -> Option<c_long> {
     let [first, operation, count, ..] = call.arguments;
-    if call.number == libc::SYS_futex && operation as c_int & !libc::FUTEX_PRIVATE_FLAG == libc::FUTEX_WAKE {
+    if is_futex_wake(&call) {
         let key = Key { space: 0, address: first };
         let woken = unguarded(|| LINKED.kernel.futexes.wake(key, count as u32 as usize, u32::MAX));
         return (woken > 0).then_some(woken);

@@ -11,6 +11,7 @@ use std::task::{Context, Poll};
 use tokio::runtime::Handle;
 
 use super::blocks::Blocks;
+use super::parallel::ParallelTasks;
 use super::statics::{Initial, Statics};
 use super::thread::{Thread, Turns};
 use super::waiting::answer;
@@ -39,6 +40,8 @@ pub(super) struct Running {
     pub(super) logs: logs::OfProcess,
     /// The thread that was preempted last, until the trace says where another one has continued.
     pub(super) last_switch: Cell<Option<libc::pid_t>>,
+    /// It is set once the process has started a runtime whose tasks may overlap.
+    pub(super) parallel: OnceCell<ParallelTasks>,
     start: u64,
 }
 
@@ -60,6 +63,7 @@ impl Running {
             blocks: Blocks::new(),
             logs: logs::OfProcess::default(),
             last_switch: Cell::new(None),
+            parallel: OnceCell::new(),
             start: starts(node),
         });
         LINKED.processes.borrow_mut().insert(node, running.clone());

@@ -1,8 +1,9 @@
 //! Processes that are linked into the test: their threads, their static variables, and their way into the [kernel](crate::linux::kernel).
 //!
 //! [`thread`] makes threads take turns, [`waiting`] lets one wait for any future of the simulator, and [`life`] starts and ends
-//! processes. [`entrance`] passes system calls to the kernel. [`points`] preempts threads, and
-//! [`faults`] reports those that abort. `calls/` has the functions of libc that do more than one of those.
+//! processes. [`entrance`] passes system calls to the kernel. [`points`] preempts threads, [`parallel`]
+//! adds points for the tasks of tokio, and [`faults`] reports threads that abort.
+//! `calls/` has the functions of libc that do more than one of those.
 #![expect(unsafe_code, reason = "threads share the state of a world, and calls of libc pass pointers")]
 
 #[cfg_attr(target_arch = "aarch64", path = "../arch/aarch64/linked/mod.rs")]
@@ -18,6 +19,7 @@ mod hosted;
 mod life;
 mod memory;
 mod names;
+pub(crate) mod parallel;
 mod parked;
 mod place;
 mod points;

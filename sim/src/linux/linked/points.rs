@@ -9,6 +9,7 @@ use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::sync::atomic::{AtomicPtr, Ordering};
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use super::thread::{self, Thread};
 use super::waiting::{answer, wait};
@@ -27,6 +28,10 @@ pub(super) struct Points {
     /// Whether preemption points are enabled for this thread. They are disabled for a native node's
     /// task, whose state is not thread-safe.
     pub(super) are_on: Cell<bool>,
+    /// Whether it also passes the points of [parallel tasks](super::parallel).
+    pub(super) are_hooked: Cell<bool>,
+    /// Whether it has switched while it held a lock of std, since its last point in tokio.
+    pub(super) has_held_lock: Cell<bool>,
     /// The waker of its task, while it is preempted.
     waker: RefCell<Option<Waker>>,
     /// The points that are left, while it runs on.
@@ -55,15 +60,33 @@ pub(super) fn install() {
 
 /// Passes a preemption point. It does nothing outside of a process.
 pub extern "C" fn point() {
-    let Some(thread) = process().and_then(|_| thread::try_current()).filter(|it| it.points.are_on.get())
-    else {
-        return;
-    };
+    if let Some(thread) = preemptible() {
+        pass(thread);
+    }
+}
+
+/// Returns the running thread, if it runs code of a process that may be preempted.
+#[inline]
+pub(super) fn preemptible() -> Option<&'static Thread> {
+    process().and_then(|_| thread::try_current()).filter(|thread| thread.points.are_on.get())
+}
+
+/// Passes a point on the running thread. Returns whether it has switched there.
+#[inline]
+pub(super) fn pass(thread: &'static Thread) -> bool {
     match thread.points.run_on.get() {
         Some(0) if is_world_free() => answer(|| ()),
         Some(left) => thread.points.run_on.set(Some(left.saturating_sub(1))),
-        None if thread.in_kernel.pace.pass_point() => renew(thread),
+        None if thread.in_kernel.pace.pass_point() => return renew(thread),
         None => {}
+    }
+    false
+}
+
+/// Lets the other threads run until they wait. This follows from an earlier switch, and so is no decision of its own.
+pub(super) fn give_way(thread: &'static Thread) {
+    if thread.points.run_on.get().is_none() {
+        interrupt(thread, || Some(Switch::Busy(Duration::from_micros(1))));
     }
 }
 
@@ -79,19 +102,21 @@ fn is_world_free() -> bool {
 }
 
 #[cold]
-fn renew(thread: &'static Thread) {
+fn renew(thread: &'static Thread) -> bool {
+    interrupt(thread, || thread.in_kernel.pace.renew(thread.running.process.node, thread.in_kernel.tid))
+}
+
+/// Makes the switch that `choose` returns, and returns whether there was one.
+fn interrupt(thread: &'static Thread, choose: impl FnOnce() -> Option<Switch>) -> bool {
     if !is_world_free() {
-        return;
+        return false;
     }
     // SAFETY: `errno` lives as long as the thread. The interrupted code may be about to read it.
     let errno = unsafe { *libc::__errno_location() };
-    answer(|| {
-        if let Some(switch) = thread.in_kernel.pace.renew(thread.running.process.node, thread.in_kernel.tid) {
-            make(thread, switch);
-        }
-    });
+    let has_switched = answer(|| choose().map(|switch| make(thread, switch)).is_some());
     // SAFETY: this thread's `errno` lives as long as the thread.
     unsafe { *libc::__errno_location() = errno };
+    has_switched
 }
 
 fn make(thread: &'static Thread, switch: Switch) {
@@ -124,6 +149,17 @@ impl Points {
 }
 
 impl Thread {
+    /// Gives this thread the points of [parallel tasks](super::parallel).
+    pub(super) fn hook_points(&self) {
+        self.points.are_hooked.set(true);
+        self.in_kernel.pace.is_sparse.set(!LINKED.has_points.get());
+    }
+
+    /// Returns whether this thread may switch within this many points.
+    pub(super) fn is_near_switch(&self, points: u64) -> bool {
+        self.points.run_on.get().is_none() && self.in_kernel.pace.points_until_decision() <= points
+    }
+
     /// Notes where this thread continues, if it is the first other one of its process after a switch in a traced run.
     pub(super) fn note_continuation(&self) {
         if self.running.last_switch.get().is_some_and(|tid| tid != self.in_kernel.tid) {

@@ -22,7 +22,7 @@ use super::life::Running;
 use super::points::Points;
 use super::turn::Turn;
 use super::waiting::wait;
-use super::{LINKED, parked};
+use super::{LINKED, parallel, parked};
 use crate::NodeId;
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::waits::Stack;
@@ -153,7 +153,7 @@ impl Shared<Thread> {
         LINKED.threads.borrow_mut().insert(unsafe { libc::pthread_self() }, self);
         self.note_continuation();
         enter();
-        self.running.logs.begin_thread(LINKED.has_points.get());
+        self.running.logs.begin_thread(LINKED.has_points.get() || self.points.are_hooked.get());
     }
 }
 
@@ -330,6 +330,7 @@ pub(super) unsafe fn create(
 ) -> c_int {
     let thread = Thread::new(current().running.clone(), Some(current()));
     thread.points.are_on.set(true);
+    parallel::on_new_thread(current(), thread);
     let start = Box::into_raw(Box::new(Start { thread, main, argument }));
     // SAFETY: the caller's own arguments, and a function that takes over `start`.
     let code = unsafe { create(number, attributes, begin, start.cast()) };

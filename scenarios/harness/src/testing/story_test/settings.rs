@@ -6,7 +6,7 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{KnownFailures, Limits, Schedules, TimeBudget};
-use crate::story::edition::StoryRules;
+use crate::story::edition::{NO_WORKERS, StoryRules};
 use crate::story::{Story, ThreadPolicy};
 use crate::support::versions::Edition;
 use crate::support::{date, duration};
@@ -74,6 +74,12 @@ impl Settings {
     pub fn supervised_panics(mut self, texts: impl IntoIterator<Item = &'static str>) -> Settings {
         self.rules.supervised_panics.extend(texts);
         self
+    }
+
+    /// See [`Story::workers`].
+    pub fn workers(self, count: usize) -> Settings {
+        let count = if count == 0 { Err(NO_WORKERS.to_owned()) } else { Ok(count) };
+        self.set("workers", count, |settings, count| settings.rules.workers = Some(count))
     }
 
     /// The number of seeds.

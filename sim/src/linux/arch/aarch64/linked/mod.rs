@@ -6,6 +6,7 @@ use std::arch::naked_asm;
 use std::ffi::CStr;
 use std::ops::Range;
 
+use super::parallel::{Hook, Patch};
 use super::swap::SwapBlocks;
 use crate::linux::interpose::arch::code::{add_near, branch};
 
@@ -15,6 +16,11 @@ pub(super) fn trap_counter() -> Result<(), &'static str> {
 }
 
 pub(super) fn block_swapper() -> Option<SwapBlocks> {
+    None
+}
+
+/// Returns `None`, because functions are redirected only on x86-64.
+pub(super) fn detour(_code: &[u8], _start: usize, _number: usize, _hook: Hook) -> Option<[Patch; 2]> {
     None
 }
 

@@ -1,6 +1,7 @@
 //! What linked processes need of x86-64.
 
 mod counter;
+mod detour;
 mod swap;
 pub(super) mod switch;
 
@@ -8,6 +9,7 @@ use std::ffi::CStr;
 use std::ops::Range;
 
 pub(super) use self::counter::trap_counter;
+pub(super) use self::detour::detour;
 pub(super) use self::swap::block_swapper;
 
 /// Returns a word of memory, whatever its type is.

@@ -1,0 +1,107 @@
+//! Tests the setting `workers`. `sim/tests/tokio_versions` has more races.
+#![cfg(all(target_arch = "x86_64", target_env = "gnu"))]
+#![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
+
+use std::process::Command;
+use std::sync::Arc;
+
+use stormglass::{Stage, story};
+use tokio::runtime::Builder;
+use tokio::sync::Mutex;
+
+use super::{Ran, run};
+
+/// Two tasks read and write a counter under separate acquisitions of its lock.
+async fn add_twice() {
+    let add = async |count: Arc<Mutex<u64>>| {
+        for _ in 0..10 {
+            let seen = *count.lock().await;
+            *count.lock().await = seen + 1;
+        }
+    };
+    let count = Arc::new(Mutex::new(0));
+    for task in [(); 2].map(|()| tokio::spawn(add(count.clone()))) {
+        task.await.unwrap();
+    }
+    assert!(*count.lock().await == 20, "an update is lost");
+}
+
+async fn in_main_runtime(stage: Stage) {
+    stage.world().wait(stage.world().process("server", add_twice)).await;
+}
+
+async fn in_own_runtime(stage: Stage) {
+    let main = || Builder::new_multi_thread().worker_threads(2).build().unwrap().block_on(add_twice());
+    stage.world().wait(stage.world().process("server", main)).await;
+}
+
+#[story(edition = 3, seeds = 10, from = 1)]
+async fn one_worker(stage: Stage) {
+    in_main_runtime(stage).await;
+}
+
+#[story(edition = 3, workers = 2, from = 1)]
+#[ignore = "another test runs it"]
+async fn two_workers(stage: Stage) {
+    in_main_runtime(stage).await;
+}
+
+#[story(edition = 1, workers = 2, from = 1)]
+#[should_panic(expected = "an update is lost")]
+async fn the_setting_works_in_edition_1(stage: Stage) {
+    in_main_runtime(stage).await;
+}
+
+#[story(edition = 3, from = 1)]
+#[should_panic(expected = "an update is lost")]
+async fn a_runtime_with_several_workers_needs_no_setting(stage: Stage) {
+    in_own_runtime(stage).await;
+}
+
+#[story(edition = 2, seeds = 10, from = 1)]
+async fn earlier_editions_leave_such_a_runtime_alone(stage: Stage) {
+    in_own_runtime(stage).await;
+}
+
+fn fuzz(before: &[&str], story: &str, options: &[&str]) -> Ran {
+    let folder = tempfile::tempdir().unwrap();
+    let story = format!("story/parallel/{story}");
+    let command = ["stormglass", "fuzz", &story, "--from", "1", "--seeds", "10", "--jobs", "1"];
+    run(folder.path(), &[before, &command, options].concat())
+}
+
+#[test]
+fn a_pass_with_one_worker_says_what_it_has_not_tested() {
+    const NOTE: &str = "not tested: races between tokio's tasks";
+    fuzz(&[], "one_worker", &["-v"]).has(0, &[NOTE]);
+    assert!(!fuzz(&[], "one_worker", &[]).has(0, &[]).text.contains(NOTE));
+    let parallel = fuzz(&["TOKIO_WORKER_THREADS=2"], "one_worker", &["-v"]).has(1, &["an update is lost"]);
+    assert!(!parallel.text.contains(NOTE) && !parallel.text.contains("may stay hidden"), "{}", parallel.text);
+}
+
+#[test]
+fn a_race_shrinks_to_few_preemptions_and_replays() {
+    let folder = tempfile::tempdir().unwrap();
+    let failed = run(folder.path(), &["--ignored", "parallel::two_workers"]).has(101, &["an update is lost"]);
+    let finding = failed.after("-- stormglass replay ");
+    run(folder.path(), &["stormglass", "replay", finding, "--trace", "trace.jsonl"])
+        .has(1, &["an update is lost"]);
+    let trace = std::fs::read_to_string(folder.path().join("trace.jsonl")).unwrap();
+    let preemptions: Vec<_> = trace.lines().filter(|line| line.contains("is preempted")).collect();
+    assert!((1..=4).contains(&preemptions.len()), "{preemptions:#?}");
+    // Without debug information the place is a function.
+    assert!(preemptions.iter().all(|line| line.contains(" at ")), "{preemptions:#?}");
+}
+
+#[test]
+fn a_program_without_symbols_says_that_it_has_no_points() {
+    let folder = tempfile::tempdir().unwrap();
+    let stripped = folder.path().join("story");
+    let strip = Command::new("strip").arg(std::env::current_exe().unwrap()).arg("-o").arg(&stripped).status();
+    assert!(strip.unwrap().success());
+    let mut command = Command::new(stripped);
+    command.args(["stormglass", "fuzz", "story/parallel/two_workers", "--seeds", "2", "--jobs", "1"]);
+    let output = String::from_utf8(command.current_dir(&folder).output().unwrap().stdout).unwrap();
+    let words = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains("preemption points cannot be placed: this program has no symbols"), "{output}");
+}

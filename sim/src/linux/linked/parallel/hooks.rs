@@ -1,0 +1,160 @@
+//! Finds the functions of tokio and std in which parallel tasks have points, and redirects their first instructions.
+//!
+//! Neither library has a public hook for locks, and tokio's hook for polls needs an unstable build. The functions are
+//! private, so nothing here relies on their arguments, and one that is missing is reported.
+
+use std::fs::OpenOptions;
+use std::hint::black_box;
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use futures::FutureExt;
+
+use crate::guard;
+use crate::linux::fork::executable::{Function, functions_with, variables};
+use crate::linux::linked::arch::detour;
+
+/// A function that begins with a point.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Site {
+    /// tokio is about to poll a task, or to drop its future or its output.
+    Poll,
+    /// A `Mutex`, `RwLock` or `Semaphore` of tokio is acquired, or a place in a bounded channel.
+    Acquire,
+    /// One of these is about to be released.
+    Release,
+    /// A `Mutex` of std has just been locked or is about to be unlocked, or an `RwLock` for writing. std then asks whether
+    /// the thread panics, to poison the lock.
+    StdLock,
+}
+
+impl Site {
+    const ALL: [Site; 4] = [Site::Poll, Site::Acquire, Site::Release, Site::StdLock];
+
+    fn path(self) -> &'static str {
+        match self {
+            Site::Poll => "tokio::runtime::task::core::TaskIdGuard::enter",
+            Site::Acquire => "tokio::sync::batch_semaphore::Acquire as core::future::future::Future::poll",
+            Site::Release => "tokio::sync::batch_semaphore::Semaphore::release",
+            Site::StdLock => "std::panicking::panic_count::is_zero_slow_path",
+        }
+    }
+
+    fn description(self) -> &'static str {
+        match self {
+            Site::Poll => "tokio's polls",
+            Site::Acquire => "acquisitions of tokio's locks",
+            Site::Release => "releases of tokio's locks",
+            Site::StdLock => "std's locks",
+        }
+    }
+}
+
+/// Parts of the symbols of the sites, and of the functions for backtraces, in both manglings of Rust.
+const SYMBOL_PARTS: [&[u8]; 4] = [b"TaskIdGuard", b"batch_semaphore", b"is_zero_slow_path", b"9backtrace"];
+
+/// The number of threads that panic. While it is zero, std does not call the function of [`Site::StdLock`].
+const PANIC_COUNT: &str = "std::panicking::panic_count::GLOBAL_PANIC_COUNT";
+
+/// A function that runs before a redirected one. It gets the number of the site and the return address.
+pub(in crate::linux::linked) type Hook = extern "C" fn(usize, usize);
+
+/// New bytes for a place in the code of this program.
+pub(in crate::linux::linked) struct Patch {
+    pub(in crate::linux::linked) address: usize,
+    pub(in crate::linux::linked) bytes: Vec<u8>,
+}
+
+#[derive(Default)]
+struct Hooks {
+    patches: Vec<Patch>,
+    /// The address of [`PANIC_COUNT`].
+    panic_count: Option<usize>,
+    /// The code of std that captures backtraces, in ascending order.
+    backtraces: Vec<Range<usize>>,
+    /// Why some sites have no patches.
+    problem: Option<String>,
+}
+
+fn hooks() -> &'static Hooks {
+    static HOOKS: OnceLock<Hooks> = OnceLock::new();
+    HOOKS.get_or_init(|| guard::unguarded(find))
+}
+
+/// Reads the symbols before the first fork, so that a seed does not pay for it.
+pub(crate) fn prepare() {
+    hooks();
+}
+
+fn find() -> Hooks {
+    let problem = |why: &str| Hooks { problem: Some(why.to_owned()), ..Hooks::default() };
+    if cfg!(not(target_arch = "x86_64")) {
+        return problem("that needs x86-64");
+    }
+    // This keeps tokio's locks in a program that has none, so that a missing symbol always means missing points.
+    black_box::<fn(&tokio::sync::Mutex<()>)>(|lock| drop(lock.lock().now_or_never()));
+    let Ok(functions) = functions_with(&SYMBOL_PARTS) else {
+        return problem("this program has no symbols; build it without `strip`");
+    };
+    let is_count =
+        |name: &str, memory: &Range<usize>| name == PANIC_COUNT && memory.len() == size_of::<usize>();
+    let panic_count = variables().iter().find(|it| is_count(&it.name, &it.memory)).map(|it| it.memory.start);
+    let mut hooks = Hooks { panic_count, ..Hooks::default() };
+    let mut missing = Vec::new();
+    for site in Site::ALL {
+        let is_reached = site != Site::StdLock || panic_count.is_some();
+        match patches(site, &functions).filter(|_| is_reached) {
+            Some(patches) => hooks.patches.extend(patches),
+            None => missing.push(site.description()),
+        }
+    }
+    if !missing.is_empty() {
+        hooks.problem = Some(format!(
+            "the functions for {} were not found, because of LTO or an unknown version of tokio or Rust",
+            missing.join(", ")
+        ));
+    }
+    let captures = |it: &Function| it.path.starts_with("std::") && it.path.contains("::backtrace::");
+    hooks.backtraces = functions.into_iter().filter(captures).map(|it| it.code).collect();
+    hooks
+}
+
+fn patches(site: Site, functions: &[Function]) -> Option<[Patch; 2]> {
+    let mut found = functions.iter().filter(|function| function.path == site.path());
+    // Several copies mean that the compiler has treated the function as inline, so some callers use none of them.
+    let (Some(function), None) = (found.next(), found.next()) else { return None };
+    // SAFETY: the symbol describes a function of this program, and no patch has been written yet.
+    let code = unsafe { std::slice::from_raw_parts(function.code.start as *const u8, function.code.len()) };
+    detour(code, function.code.start, site as usize, super::on_entry)
+}
+
+/// Turns the points on for the running process. The error says which ones are missing, and why.
+pub(super) fn install() -> Result<(), &'static str> {
+    const FORBIDDEN: &str = "this host does not let a program change its code through /proc/self/mem";
+    let hooks = hooks();
+    // All processes share the code, so an earlier one may have changed it. Nothing here allocates, so that has no effect.
+    // SAFETY: a patch lies within a function of this program, and no other thread runs.
+    let is_missing = |patch: &Patch| unsafe {
+        std::slice::from_raw_parts(patch.address as *const u8, patch.bytes.len()) != patch.bytes
+    };
+    if hooks.patches.iter().any(is_missing) {
+        let memory = OpenOptions::new().write(true).open("/proc/self/mem").or(Err(FORBIDDEN))?;
+        for patch in &hooks.patches {
+            memory.write_all_at(&patch.bytes, patch.address as u64).or(Err(FORBIDDEN))?;
+        }
+    }
+    if let Some(address) = hooks.panic_count {
+        // SAFETY: this is an atomic variable of that size. std takes a count above zero only as a reason to look at that of
+        // the thread.
+        unsafe { AtomicUsize::from_ptr(address as *mut usize) }.fetch_add(1, Ordering::Relaxed);
+    }
+    hooks.problem.as_deref().map_or(Ok(()), Err)
+}
+
+/// Returns whether std captures a backtrace at this address. Its lock has no points, or `RUST_BACKTRACE` would change the run.
+pub(super) fn is_in_backtrace(address: usize) -> bool {
+    let all = &hooks().backtraces;
+    all.get(all.partition_point(|code| code.end <= address)).is_some_and(|code| code.contains(&address))
+}

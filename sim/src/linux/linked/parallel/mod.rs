@@ -1,0 +1,151 @@
+//! Parallel tasks: lets the tasks of a tokio runtime with several workers overlap, in a build without preemption points.
+//!
+//! A second worker alone changes nothing, because a thread runs until it waits. So the threads of such a process pass
+//! [points](super::points) in a few functions of tokio and std, which [`hooks`] redirects here. A point only stalls the thread.
+//! It never makes a ready future pending, since correct code may rely on its readiness.
+
+mod hooks;
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+use self::hooks::Site;
+pub(crate) use self::hooks::prepare;
+pub(super) use self::hooks::{Hook, Patch};
+use super::points;
+use super::thread::Thread;
+use crate::engine::with_world;
+use crate::engine::workers::{self, TaskMode};
+
+/// How many points before a possible switch the idle worker is woken. The switch itself may come at a lock of std.
+const WAKE_AHEAD: u64 = 4;
+
+/// The state of a process whose tasks are parallel.
+#[derive(Default)]
+pub(super) struct ParallelTasks {
+    /// Each task of [`wake_idle_worker`](Self::wake_idle_worker) has a clone until tokio has dropped its output.
+    wake_ups: Arc<()>,
+}
+
+impl ParallelTasks {
+    /// Makes an idle worker wait for sockets and timers. In tokio, the worker that has received an event runs its task, and
+    /// the others stay asleep. Nothing could then overlap with that task, however long it stalls.
+    fn wake_idle_worker(&self, thread: &Thread) {
+        // The polls of these tasks have points too, and must not cause further tasks.
+        if Arc::strong_count(&self.wake_ups) > 1 {
+            return;
+        }
+        thread.points.are_on.set(false);
+        if let Ok(runtime) = Handle::try_current()
+            && runtime.metrics().num_workers() > 1
+        {
+            // The second task pushes the first out of the worker's private slot, and tokio wakes another worker for it.
+            for _ in 0..2 {
+                let token = self.wake_ups.clone();
+                drop(runtime.spawn(async { WakeUpOutput::new(token) }));
+            }
+        }
+        thread.points.are_on.set(true);
+    }
+}
+
+/// The output of a task that only wakes a worker. Until tokio drops it, the thread passes no points of polls, so that its
+/// switches are left for the program's tasks.
+struct WakeUpOutput {
+    _token: Arc<()>,
+}
+
+thread_local! {
+    static ENDS_WAKE_UP: Cell<bool> = const { Cell::new(false) };
+}
+
+impl WakeUpOutput {
+    fn new(token: Arc<()>) -> WakeUpOutput {
+        ENDS_WAKE_UP.set(true);
+        WakeUpOutput { _token: token }
+    }
+}
+
+impl Drop for WakeUpOutput {
+    fn drop(&mut self) {
+        ENDS_WAKE_UP.set(false);
+    }
+}
+
+/// Gives points to a new thread and to its creator if their process has parallel tasks, or gets them now. tokio starts
+/// its workers within the context of their runtime.
+pub(super) fn on_new_thread(creator: &Thread, new: &Thread) {
+    let running = &creator.running;
+    if running.parallel.get().is_none() && begins_parallel_runtime(creator) {
+        running.parallel.get_or_init(ParallelTasks::default);
+        if let Err(why) = hooks::install() {
+            with_world(|world| world.workers.missing_points = Some(why));
+        }
+    }
+    if running.parallel.get().is_some() {
+        creator.hook_points();
+        running.logs.stop_sampling();
+        new.hook_points();
+    }
+}
+
+/// Returns whether a thread of a linked process is in a runtime that gets parallel tasks, and records that in the world.
+fn begins_parallel_runtime(thread: &Thread) -> bool {
+    let Ok(runtime) = Handle::try_current() else { return false };
+    let node = thread.running.process.node;
+    let is_linked = with_world(|world| world.nodes[node.index()].observed.is_linked);
+    if !is_linked || runtime.runtime_flavor() == RuntimeFlavor::CurrentThread {
+        return false;
+    }
+    let is_wanted = match std::env::var(workers::VARIABLE) {
+        Ok(count) => count.parse().is_ok_and(|count: usize| count > 1),
+        Err(_) => with_world(|world| world.workers.settings.follows_runtime),
+    };
+    let is_parallel = is_wanted && runtime.metrics().num_workers() > 1;
+    let mode = if is_parallel { TaskMode::Parallel } else { TaskMode::Serial };
+    with_world(|world| world.workers.mode = world.workers.mode.max(mode));
+    is_parallel
+}
+
+/// Returns the running thread if it passes points at the hooked functions.
+fn hooked_thread() -> Option<&'static Thread> {
+    points::preemptible().filter(|thread| thread.points.are_hooked.get())
+}
+
+/// Passes the point at the start of a hooked function, which has this number as a [`Site`] and returns to `caller`.
+extern "C" fn on_entry(site: usize, caller: usize) {
+    let Some(thread) = hooked_thread() else { return };
+    if site == Site::Poll as usize && ENDS_WAKE_UP.get() {
+        return;
+    }
+    if site == Site::StdLock as usize {
+        // No task is spawned here, since the lock may be one of tokio's scheduler.
+        if !hooks::is_in_backtrace(caller) && points::pass(thread) {
+            thread.points.has_held_lock.set(true);
+        }
+        return;
+    }
+    thread.points.has_held_lock.set(false);
+    // Switches grow rare in a long run, and so does the cost of waking the worker.
+    if thread.is_near_switch(WAKE_AHEAD)
+        && let Some(tasks) = thread.running.parallel.get()
+    {
+        tasks.wake_idle_worker(thread);
+    }
+    points::pass(thread);
+}
+
+/// Passes a point after the running thread has woken another.
+///
+/// The points of std's locks lie within the critical section. So a thread that has switched there gives way when it wakes
+/// a waiter, which then gets in between this acquisition and the next.
+pub(super) fn after_wake_up() {
+    let Some(thread) = hooked_thread() else { return };
+    if thread.points.has_held_lock.take() {
+        points::give_way(thread);
+    } else {
+        points::pass(thread);
+    }
+}
