@@ -30,10 +30,7 @@ fn fingerprint(seed: u64) -> Duration {
 #[story(seeds = 1)]
 async fn native(stage: Stage) {
     time::sleep(fingerprint(stage.seed().0)).await;
-    stage.check_at_end(|| {
-        println!("fork {}", std::process::id());
-        None
-    });
+    print_fork(&stage);
 }
 
 #[story(seeds = 1)]
@@ -42,6 +39,53 @@ async fn linked(stage: Stage) {
     let seed = stage.seed().0;
     stage.world().process("node", move || std::thread::sleep(fingerprint(seed)));
     time::sleep(Duration::from_millis(2) + fingerprint(seed)).await;
+}
+
+/// Crashes and restarts a server with parallel tasks, large blocks and threads that end. Some seeds fail, and some need more
+/// threads than are spare.
+#[story(edition = 3, workers = 2)]
+#[ignore = "part of other tests"]
+#[expect(clippy::disallowed_methods, reason = "the threads, files and timers of a process are simulated")]
+async fn crashing(stage: Stage) {
+    let (world, seed) = (stage.world(), stage.seed().0);
+    let node = world.process("node", move || async move {
+        let block = black_box(vec![1_u8; 2 << 20]);
+        let thread = std::thread::spawn(move || fingerprint(seed + block.leak().as_ptr().addr() as u64));
+        tokio::time::sleep(thread.join().unwrap()).await;
+        tokio::fs::write("file", seed.to_string()).await.unwrap();
+        if seed % 50 == 20 {
+            std::process::abort();
+        }
+        std::future::pending::<()>().await;
+    });
+    for restart in 0..if seed % 40 == 30 { 20 } else { seed % 4 } {
+        time::sleep(20 * fingerprint(seed)).await;
+        if restart % 2 == 0 {
+            world.crash(node)
+        } else {
+            world.power_off(node)
+        }
+        world.restart(node);
+    }
+    time::sleep(Duration::from_millis(100) + fingerprint(seed)).await;
+    assert!(seed % 25 != 10, "a failure of the story");
+    stage.runs_indefinitely(node);
+    print_fork(&stage);
+}
+
+/// Changes the host's state of its process, which no snapshot restores. It passes either way.
+#[story(seeds = 1)]
+async fn linked_with_own_folder(stage: Stage) {
+    stage.world().process("node", || ());
+    std::env::set_current_dir("/").unwrap();
+    print_fork(&stage);
+}
+
+fn print_fork(stage: &Stage) {
+    stage.check_at_end(|| {
+        println!("fork {}", std::process::id());
+        None
+    });
 }
 
 /// Fails in any fork that has run before, since the working directory is not restored.
@@ -58,12 +102,20 @@ async fn leaves_its_folder(stage: Stage) {
 #[derive(Default)]
 struct Runs {
     digests: Vec<String>,
+    failures: usize,
     /// The pids that the runs have printed.
     forks: Vec<String>,
 }
 
 /// Has one worker run these seeds, which must pass. Returns `None` if the host cannot fix addresses.
 fn in_one_worker(story: &str, seeds: RangeInclusive<u64>) -> Option<Runs> {
+    let runs = with_failures(story, seeds)?;
+    assert_eq!(runs.failures, 0, "{story}");
+    Some(runs)
+}
+
+/// Does the same for seeds that may fail.
+fn with_failures(story: &str, seeds: impl IntoIterator<Item = u64>) -> Option<Runs> {
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["stormglass", "worker"]).current_dir(folder.path());
@@ -81,7 +133,7 @@ fn in_one_worker(story: &str, seeds: RangeInclusive<u64>) -> Option<Runs> {
                 break serde_json::from_str(&line[start..]).unwrap();
             }
         };
-        assert_eq!(answer[1]["verdict"], "holds", "{answer}");
+        runs.failures += usize::from(answer[1]["verdict"] != "holds");
         runs.digests.push(answer[1]["digest"].as_str().unwrap().to_owned());
     }
     assert!(worker.wait().unwrap().success());
@@ -106,6 +158,26 @@ fn trials_that_pass_share_a_fork() {
     let Some(runs) = in_one_worker("native", 1..=40) else { return };
     assert_eq!(runs.forks.len(), 40);
     assert!(BTreeSet::from_iter(&runs.forks).len() < 40, "{:?}", runs.forks);
+}
+
+#[test]
+#[cfg_attr(not(all(target_env = "gnu", target_arch = "x86_64")), ignore = "reuse depends on the platform")]
+fn runs_with_crashes_and_failures_are_the_same_in_reused_forks() {
+    let Some(reused) = with_failures("crashing", 1..=500) else { return };
+    assert_eq!(reused.failures, 30);
+    assert!(BTreeSet::from_iter(&reused.forks).len() < 300, "{:?}", reused.forks);
+    // No fork is reused soon after a failure, so a failing seed precedes every third one.
+    let seeds: Vec<u64> = (1..=500).collect();
+    let fresh = with_failures("crashing", seeds.chunks(3).flat_map(|three| [&[10], three].concat())).unwrap();
+    assert_eq!(BTreeSet::from_iter(&fresh.forks).len(), fresh.forks.len());
+    let digests = fresh.digests.chunks(4).flat_map(|four| &four[1..]);
+    assert_eq!(digests.cloned().collect::<Vec<_>>(), reused.digests);
+}
+
+#[test]
+fn a_fork_is_not_reused_after_the_test_has_used_the_host() {
+    let Some(runs) = in_one_worker("linked_with_own_folder", 1..=12) else { return };
+    assert_eq!(BTreeSet::from_iter(&runs.forks).len(), 12);
 }
 
 #[test]

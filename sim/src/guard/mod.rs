@@ -65,6 +65,7 @@ pub(crate) mod changes;
 #[cfg(all(target_os = "linux", any(target_env = "musl", test)))]
 mod error_texts;
 mod fork_error;
+mod fork_purpose;
 pub(crate) mod fresh_thread;
 mod host_usage;
 mod needs;
@@ -86,6 +87,8 @@ pub use crate::linux::fork::{in_fork, is_fork, on_watched_thread, with_fixed_add
 pub(crate) use crate::linux::fork::{may_have_logger, progress, trial};
 pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};
 pub use fork_error::ForkError;
+#[doc(hidden)]
+pub use fork_purpose::ForkPurpose;
 pub use fresh_thread::on_fresh_thread;
 #[doc(hidden)]
 pub use needs::Needs;

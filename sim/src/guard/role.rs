@@ -97,6 +97,7 @@ pub fn inside<R>(f: impl FnOnce() -> R) -> R {
 pub fn suspend<R>(f: impl FnOnce() -> R) -> R {
     // A trial that is abandoned later would repeat the effects on the host.
     super::trial::abandon();
+    super::progress::forbid_reuse();
     unguarded(f)
 }
 

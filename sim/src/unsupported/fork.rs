@@ -31,7 +31,11 @@ pub enum ForkServer {}
 
 #[doc(hidden)]
 impl ForkServer {
-    pub fn start(_: usize, _: &dyn Fn(&[u8]) -> Vec<u8>) -> io::Result<ForkServer> {
+    pub fn start(
+        _: crate::guard::ForkPurpose,
+        _: usize,
+        _: &dyn Fn(&[u8]) -> Vec<u8>,
+    ) -> io::Result<ForkServer> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
@@ -106,6 +110,9 @@ pub(crate) mod progress {
 
     /// Does nothing: on this platform worlds are not watched.
     pub(crate) fn report_with(_: Report, _: fn() -> String) {}
+
+    /// Does nothing: this platform has no forks.
+    pub(crate) fn forbid_reuse() {}
 }
 
 /// On this platform tasks never have threads, so no trial is abandoned.

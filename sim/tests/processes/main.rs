@@ -25,6 +25,7 @@ mod output;
 mod parked;
 mod preemption;
 mod same_code;
+mod spare_threads;
 mod statics;
 mod statics_between_turns;
 mod tcp_limits;

@@ -6,13 +6,14 @@
 //!
 //! A *trial* is a run in which all tasks share one thread. It is abandoned if a task needs a thread of its own.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use stormglass_sim::guard::{ForkError, ForkServer};
+use stormglass_sim::guard::{ForkPurpose, ForkServer};
 
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::run::fork::{ForkedRuns, STEP};
@@ -21,8 +22,8 @@ use crate::run::{Catalog, ExecutionMode, ForkMode, RunAttempt, RunRequest, STACK
 use crate::story::{Story, ThreadPolicy};
 use crate::support::from_bytes;
 
-/// The number of consecutive trials that must pass before a fork is reused. A trial that fails in a reused fork is
-/// repeated in a new one, so reuse saves time only if most pass.
+/// The number of consecutive runs that must pass before a fork is reused. A run that fails in a reused fork is repeated in
+/// a new one, so reuse saves time only if most pass.
 const PASSES_BEFORE_REUSE: u32 = 3;
 
 /// A request to a fork. `timeout` and `memory` are separate because `RunRequest` does not serialize them.
@@ -33,21 +34,46 @@ struct ForkRequest<U> {
     fork: ForkMode,
     timeout: Option<Duration>,
     memory: Option<u64>,
+    /// Whether the run may be repeated, so that its output must be held back.
+    holds_output: bool,
+}
+
+/// A fork server, and how its latest runs have ended.
+struct Server {
+    /// If it failed to start, only the runs that need a fork report the error.
+    process: io::Result<Arc<ForkServer>>,
+    /// The number of consecutive runs that have passed. It begins so that one suffices, since nothing has failed yet.
+    passes: Cell<u32>,
+}
+
+impl Server {
+    fn count(&self, outcome: &RunResult) {
+        self.passes
+            .update(|passes| if outcome.verdict == Verdict::Holds { passes.saturating_add(1) } else { 0 });
+    }
+}
+
+/// The fork that makes a run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ForkAge {
+    New,
+    /// The fork that waits, or a new one that may wait afterwards.
+    Reusable,
 }
 
 pub(super) struct WorkerForks {
-    /// The fork server. If it failed to start, only the runs that need a fork report the error.
-    server: io::Result<Arc<ForkServer>>,
-    /// Holds back what a trial prints, until it is known whether the trial is repeated.
+    main: Server,
+    /// The server for runs on threads, in a program with `#[story]` tests. It is apart because its spare threads would slow
+    /// down the trials.
+    for_threads: Option<Server>,
+    /// Holds back what a run prints, until it is known whether the run is repeated.
     output: Option<HeldOutput>,
     /// Whether the first step of a story needs threads, by the story's name.
     begins_on_threads: BTreeMap<String, bool>,
-    /// The number of consecutive trials that have passed.
-    passes: u32,
 }
 
 impl WorkerForks {
-    /// Starts the server, whose forks call `attempt`. No world may have run in this process.
+    /// Starts the servers, whose forks call `attempt`. No world may have run in this process.
     pub(super) fn start(
         stories: &Catalog,
         attempt: fn(&Story, &RunRequest, ExecutionMode) -> RunAttempt,
@@ -56,21 +82,34 @@ impl WorkerForks {
         let output = if has_trials { HeldOutput::new().ok() } else { None };
         // This closure runs in each fork.
         let answer = |request: &[u8]| {
-            let ForkRequest::<RunRequest> { request, fork, timeout, memory } =
+            let ForkRequest::<RunRequest> { request, fork, timeout, memory, holds_output } =
                 from_bytes(request).expect("the worker writes valid requests");
             let request = RunRequest { timeout, memory, line_reader: stories.line_reader(), ..request };
             let story = stories.story_of(&request).expect("the worker has found the story");
-            if let (ForkMode::Trial, Some(output)) = (fork, &output) {
+            if let (true, Some(output)) = (holds_output, &output) {
                 output.capture();
             }
             fork.perform(&|mode| attempt(&story, &request, mode))
         };
-        let server = ForkServer::start(STACK, &answer).map(Arc::new);
-        WorkerForks { server, output, begins_on_threads: BTreeMap::new(), passes: 0 }
+        let start = |purpose| Server {
+            process: ForkServer::start(purpose, STACK, &answer).map(Arc::new),
+            passes: Cell::new(PASSES_BEFORE_REUSE - 1),
+        };
+        let main = start(if has_trials { ForkPurpose::Trials } else { ForkPurpose::General });
+        let for_threads = has_trials.then(|| start(ForkPurpose::Threads));
+        WorkerForks { main, for_threads, output, begins_on_threads: BTreeMap::new() }
     }
 
-    pub(super) fn server(&self) -> Option<Arc<ForkServer>> {
-        self.server.as_ref().ok().cloned()
+    pub(super) fn servers(&self) -> Vec<Arc<ForkServer>> {
+        let all = std::iter::once(&self.main).chain(&self.for_threads);
+        all.filter_map(|server| server.process.as_ref().ok().cloned()).collect()
+    }
+
+    fn server(&self, fork: ForkMode) -> &Server {
+        match (fork, &self.for_threads) {
+            (ForkMode::Threads, Some(server)) => server,
+            _ => &self.main,
+        }
     }
 
     /// Runs a request in a fork of this kind, and again on threads if it needs them.
@@ -81,18 +120,18 @@ impl WorkerForks {
         };
         // With `is_first_attempt`, the caller has asked for no retry.
         if mode::needs_threads(&outcome) && !request.is_first_attempt {
-            return self.attempt(request, ForkMode::Threads).outcome;
+            return self.on_threads(request);
         }
         outcome
     }
 
     /// Returns the attempt's outcome, changed to `NeedsThreads` if it panicked for lack of a tokio runtime.
     pub(super) fn examine(&self, request: &RunRequest, attempt: RunAttempt) -> RunResult {
-        self.with_forks(request, ForkServer::in_new_fork, |forks| forks.examine(attempt))
+        self.with_forks(request, ForkAge::New, |forks| forks.examine(attempt))
     }
 
     fn attempt(&self, request: &RunRequest, fork: ForkMode) -> RunAttempt {
-        self.with_forks(request, ForkServer::in_new_fork, |forks| forks.once(fork))
+        self.with_forks(request, ForkAge::New, |forks| forks.once(fork))
     }
 
     /// Makes a [trial](ExecutionMode::Trial). Its output is dropped if it needs threads, since the next run repeats it.
@@ -103,11 +142,17 @@ impl WorkerForks {
                 Violation::new("refused", "the trial begins", "the story's first step needs threads");
             return mode::ask_for_threads(request.lost(Verdict::Broken, violation));
         }
-        let attempt =
-            self.trial_in_reused_fork(request).unwrap_or_else(|| self.attempt(request, ForkMode::Trial));
-        let outcome = self.examine(request, attempt);
-        self.passes = if outcome.verdict == Verdict::Holds { self.passes.saturating_add(1) } else { 0 };
+        let outcome = self.examine(request, self.attempt_with_reuse(request, ForkMode::Trial));
+        self.main.count(&outcome);
         self.release_output(!mode::needs_threads(&outcome));
+        outcome
+    }
+
+    fn on_threads(&self, request: &RunRequest) -> RunResult {
+        let Some(server) = &self.for_threads else { return self.attempt(request, ForkMode::Threads).outcome };
+        let outcome = self.attempt_with_reuse(request, ForkMode::Threads).outcome;
+        server.count(&outcome);
+        self.release_output(true);
         outcome
     }
 
@@ -121,49 +166,48 @@ impl WorkerForks {
         self.begins_on_threads[story]
     }
 
-    /// Makes a trial in a reusable fork. Returns `None` if a new fork must make it instead: reuse has not begun yet, or
-    /// the trial has failed in a fork that was used before.
-    fn trial_in_reused_fork(&mut self, request: &RunRequest) -> Option<RunAttempt> {
-        if self.passes < PASSES_BEFORE_REUSE {
-            return None;
-        }
-        let server = self.server()?;
-        let is_new = !server.has_waiting_fork();
-        let attempt =
-            self.with_forks(request, ForkServer::in_reused_fork, |forks| forks.once(ForkMode::Trial));
-        if is_new && !server.has_waiting_fork() {
+    /// Makes a run in a reusable fork if enough runs have passed. Repeats it in a new one if it fails in a fork that was
+    /// used before.
+    fn attempt_with_reuse(&self, request: &RunRequest, fork: ForkMode) -> RunAttempt {
+        let server = self.server(fork);
+        let process = match &server.process {
+            Ok(process) if server.passes.get() >= PASSES_BEFORE_REUSE => process,
+            _ => return self.attempt(request, fork),
+        };
+        let is_new = !process.has_waiting_fork();
+        let attempt = self.with_forks(request, ForkAge::Reusable, |forks| forks.once(fork));
+        if is_new && !process.has_waiting_fork() {
             // The fork could not be kept for reuse, so preparing it was wasted. Wait before trying again.
-            self.passes = 0;
+            server.passes.set(0);
         }
         let has_passed = attempt.outcome.verdict == Verdict::Holds && attempt.outcome.failures.is_empty();
         if is_new || has_passed {
-            return Some(attempt);
+            return attempt;
         }
         self.release_output(false);
-        None
+        self.attempt(request, fork)
     }
 
-    /// Prints what a trial has printed, or drops it if the trial is repeated.
+    /// Prints the output that was held back, or drops it if the run is repeated.
     fn release_output(&self, is_shown: bool) {
         // The streams may be closed.
         _ = self.output.as_ref().map(|output| output.end(is_shown));
     }
 
-    /// Calls `act` with a launcher that sends `request` to the fork server through `ask`, and waits for the answer.
-    fn with_forks<R>(
-        &self,
-        request: &RunRequest,
-        ask: AskServer,
-        act: impl FnOnce(ForkedRuns<'_>) -> R,
-    ) -> R {
+    /// Calls `act` with a launcher that sends `request` to a fork server, and waits for the answer.
+    fn with_forks<R>(&self, request: &RunRequest, age: ForkAge, act: impl FnOnce(ForkedRuns<'_>) -> R) -> R {
         let launch = |fork| {
-            let server = self.server.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
-            let request = ForkRequest { request, fork, timeout: request.timeout, memory: request.memory };
-            ask(server, STEP, &serde_json::to_vec(&request).map_err(io::Error::from)?)
+            let server =
+                self.server(fork).process.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
+            let holds_output = age == ForkAge::Reusable || matches!(fork, ForkMode::Trial);
+            let request =
+                ForkRequest { request, fork, timeout: request.timeout, memory: request.memory, holds_output };
+            let request = serde_json::to_vec(&request).map_err(io::Error::from)?;
+            match age {
+                ForkAge::New => server.in_new_fork(STEP, &request),
+                ForkAge::Reusable => server.in_reused_fork(STEP, &request),
+            }
         };
         act(ForkedRuns { launch: &launch, lost: &|verdict, violation| request.lost(verdict, violation) })
     }
 }
-
-/// `ForkServer::in_new_fork` or `ForkServer::in_reused_fork`.
-type AskServer = fn(&ForkServer, Duration, &[u8]) -> Result<Vec<u8>, ForkError>;

@@ -64,7 +64,7 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     _ = TO_PARENT.set(os::duplicate_stdout()?);
     // Forks are for linked processes, which need fixed addresses.
     let forks = (!limits.any_addresses).then(|| WorkerForks::start(stories, attempt));
-    let server = forks.as_ref().and_then(WorkerForks::server);
+    let servers = forks.as_ref().map(WorkerForks::servers).unwrap_or_default();
     if send(READY).is_err() {
         return Ok(0);
     }
@@ -98,9 +98,9 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     }
     // End the snapshots' processes before exiting, or their CPU time would not be added to this process's.
     drop(state.snapshots.try_lock().map(|mut snapshots| std::mem::take(&mut *snapshots)));
-    // Stopping the server ends the current fork. This lock keeps the runner thread from reporting that as a result.
+    // Stopping a server ends its fork. This lock keeps the runner thread from reporting that as a result.
     let _no_answer = state.in_progress.lock();
-    server.inspect(|server| server.stop());
+    servers.iter().for_each(|server| server.stop());
     std::process::exit(0)
 }
 
@@ -124,9 +124,9 @@ fn answer_requests(
     mut forks: Option<WorkerForks>,
     limits: Limits,
 ) {
-    let server = forks.as_ref().and_then(WorkerForks::server);
+    let servers = forks.as_ref().map(WorkerForks::servers).unwrap_or_default();
     let total_cpu = |snapshots: &BootSnapshots| {
-        let of_forks = server.as_ref().map(|server| server.cpu_time()).unwrap_or_default();
+        let of_forks: Duration = servers.iter().map(|server| server.cpu_time()).sum();
         cpu_time() + guard::processor_time_of_children() + snapshots.held_time() + of_forks
     };
     let mut rehearsals = RehearsalCache::default();

@@ -205,8 +205,11 @@ impl SymbolTable {
     }
 }
 
-/// Searches with libc, which is fast even if this program is not optimised. A test has megabytes of symbol names.
+/// Searches the symbol names, of which a test has megabytes. libc is faster only if this program is not optimised.
 fn search(bytes: &[u8], part: &[u8]) -> Option<usize> {
+    if cfg!(is_optimised) {
+        return memchr::memmem::find(bytes, part);
+    }
     // SAFETY: two valid slices with their lengths.
     let found = unsafe { libc::memmem(bytes.as_ptr().cast(), bytes.len(), part.as_ptr().cast(), part.len()) };
     (!found.is_null()).then(|| found.addr() - bytes.as_ptr().addr())

@@ -130,13 +130,18 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
 
 /// Does the work that all forks share.
 fn prepare() {
+    prepare_trials();
+    may_have_logger();
+    crate::linux::linked::parallel::prepare();
+}
+
+/// Does the part of that work which runs without processes need.
+fn prepare_trials() {
     backtraces::exclude_forks_in_panics();
     // Before the fork, so that a missing trap is reported once.
     crate::linux::interpose::trap::is_available();
     notes::given();
     executable::variables();
-    may_have_logger();
-    crate::linux::linked::parallel::prepare();
 }
 
 /// Returns the total CPU time of this process's children, including forks, that have exited.

@@ -52,6 +52,8 @@ pub(super) struct State {
     has_exited: AtomicBool,
     /// Whether the code of a node has blocked the thread. The text says where.
     is_blocked: AtomicBool,
+    /// Whether the run may have changed more of its process than a snapshot restores.
+    forbids_reuse: AtomicBool,
 }
 
 /// A reference to the shared memory. Dropping it releases the memory in this process.
@@ -84,6 +86,7 @@ impl Default for State {
             is_test: AtomicU8::new(0),
             has_exited: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
+            forbids_reuse: AtomicBool::new(false),
         }
     }
 }
@@ -136,6 +139,11 @@ impl State {
         self.thread.store(0, Ordering::Relaxed);
         self.has_exited.store(false, Ordering::Relaxed);
         self.is_blocked.store(false, Ordering::Relaxed);
+        self.forbids_reuse.store(false, Ordering::Relaxed);
+    }
+
+    pub(super) fn forbids_reuse(&self) -> bool {
+        self.forbids_reuse.load(Ordering::Relaxed)
     }
 
     pub(super) fn fork(&self) -> Option<libc::pid_t> {
@@ -241,6 +249,11 @@ fn with_current(f: impl FnOnce(&State)) {
         Some(state) => f(state),
         None => _ = OWN.try_with(|own| own.get().map(|state| f(state))),
     }
+}
+
+/// Keeps this fork from making another run, because this one has had access to the host.
+pub(crate) fn forbid_reuse() {
+    with_current(|state| state.forbids_reuse.store(true, Ordering::Relaxed));
 }
 
 /// Makes this thread record its progress for another one that watches it.

@@ -10,6 +10,7 @@ use libc::{pid_t, pthread_attr_t, pthread_t};
 use super::process::{ThreadMain, process};
 use super::{confined, fail, interpose, refuse_confined, unguarded};
 use crate::guard::is_fork;
+use crate::linux::linked::spare;
 
 const THREAD: &str = "std::thread::spawn (pthread_create): a world has one thread; use sim::task::spawn";
 const PROCESS: &str =
@@ -22,7 +23,11 @@ interpose! {
     fn pthread_create(
         thread: *mut pthread_t, attributes: *const pthread_attr_t, main: ThreadMain, argument: *mut c_void
     ) -> c_int, absent libc::ENOSYS;
-    if let Some(_code) = confined() => {
+    if let Some(_code) = confined().or(spare::offered().map(drop)) => {
+        if let Some(spare) = spare::offered() {
+            // SAFETY: the caller's own arguments. The simulator offers the thread only to its own call.
+            return unsafe { spare.launch(thread, main, argument) };
+        }
         if let (Some(calls), Some(create)) = (process(), NEXT.get()) {
             // SAFETY: the caller's own arguments, and the original function.
             return unsafe { (calls.create_thread)(create, thread, attributes, main, argument) };

@@ -260,10 +260,13 @@ fn is_open(fd: c_int) -> bool {
 /// Keeps Linux from giving a number to a real file, by a descriptor with which nothing can be read or written. Returns `false`
 /// if a real file has it.
 fn reserve_number(fd: c_int) -> bool {
-    if is_open(fd) {
-        return false;
+    // SAFETY: only returns a number.
+    let flags = unsafe { libc::fcntl(fd, libc::F_GETFL) };
+    if flags >= 0 {
+        // The parent of this fork or an earlier run in it may have reserved the number.
+        return flags & libc::O_PATH != 0;
     }
-    // SAFETY: the number is free, or reserved by the parent of this fork. Beyond the limit of open files these calls fail,
+    // SAFETY: the number is free. Beyond the limit of open files these calls fail,
     // and no real file gets the number either.
     unsafe {
         let placeholder = libc::open(c"/dev/null".as_ptr(), libc::O_PATH | libc::O_CLOEXEC);

@@ -16,7 +16,7 @@ use super::{LINKED, faults, life, names, parallel, points, thread};
 use crate::NodeId;
 use crate::engine::with_world;
 use crate::engine::{CONTEXT, events};
-use crate::guard::{is_inside, unguarded};
+use crate::guard::{is_inside, progress, unguarded};
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
 use crate::linux::interpose::refuse_confined;
 use crate::linux::kernel::{self, Action, Call, Caller, Delivery, Failure, Key, Result, Signal};
@@ -168,6 +168,10 @@ unsafe fn enter_kernel(call: &Call) -> Option<c_long> {
         unsafe { as_caller(own, |caller| make(caller, call)) }
     }));
     if !FOR_MEMORY.contains(&call.number) {
+        // Linux makes this call, which may change more than memory.
+        if answered.is_none() {
+            progress::forbid_reuse();
+        }
         return answered;
     }
     let blocks = &thread::current().running.blocks;

@@ -7,11 +7,10 @@
 use std::cell::Cell;
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use super::statics::{Objects, writable_parts};
 use crate::guard::unguarded;
-use crate::linux::interpose::signal_stack;
 
 thread_local! {
     /// Whether this thread exits only to make std free its memory.
@@ -19,11 +18,15 @@ thread_local! {
 }
 
 /// Makes std free now what it would free at an exit. Otherwise each process would own that memory, through its copy of the
-/// static variables. From then on the standard output has no buffer.
+/// static variables. From then on the standard output has no buffer, and the main thread has no stack for signals.
 pub(super) fn clean_up() {
     extern "C" fn exit(_: *mut c_void) -> *mut c_void {
         IS_CLEANING.set(true);
         std::process::exit(0)
+    }
+    static IS_DONE: AtomicBool = AtomicBool::new(false);
+    if IS_DONE.swap(true, Ordering::Relaxed) {
+        return;
     }
     // SAFETY: starts a thread without an argument, and joins it. It is not one of std, which would miss its end.
     unguarded(|| unsafe {
@@ -32,7 +35,6 @@ pub(super) fn clean_up() {
         assert_eq!(code, 0, "cannot start a thread for a world");
         libc::pthread_join(thread, null_mut());
     });
-    signal_stack::enlarge();
 }
 
 /// Returns a value on the thread of [`clean_up`].

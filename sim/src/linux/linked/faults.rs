@@ -19,7 +19,7 @@ use crate::outcome::FindingKind;
 
 /// The signals that report a CPU fault. Their handlers are installed in the host's kernel, not in
 /// the simulated one.
-pub(super) const FAULTS: [c_int; 4] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
+pub(crate) const FAULTS: [c_int; 4] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
 
 /// An access this near to the stack pointer, or to address 0, is a stack overflow, or through a null pointer.
 const NEAR: usize = 1 << 16;

@@ -17,7 +17,7 @@ use std::task::{Context, Poll};
 use futures::future::maybe_done;
 use tokio::runtime::{Builder, Handle};
 
-use super::life::{Running, STACK};
+use super::life::Running;
 use super::thread::{self, Thread, Turns};
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::lifecycle::NodeStatus;
@@ -72,18 +72,11 @@ fn host(node: NodeId, task: Pin<Box<dyn Runnable>>) -> Pin<Box<dyn Runnable>> {
     // SAFETY: only this world's thread and the test's own process get it, and they take turns.
     let shared = Arc::new(unsafe { Shared::new(state) });
     let running = Running::of(node);
-    let (thread, state) = (Thread::new(running.clone(), None), shared.clone());
-    let started = guard::unguarded(|| {
-        std::thread::Builder::new().name("task".to_owned()).stack_size(STACK).spawn(move || {
-            thread.begin();
-            thread::end_after_destructors();
-            run(&state);
-        })
+    let state = shared.clone();
+    let thread = Thread::spawn(running.clone(), "task", move || {
+        thread::end_after_destructors();
+        run(&state);
     });
-    if let Err(error) = started {
-        panic!("cannot start a thread for a task: {error}");
-    }
-    thread.await_begin();
     Box::pin(Hosted { node, running, shared, turns: Turns::new(thread) })
 }
 

@@ -112,18 +112,8 @@ pub(crate) fn add_process(name: &str, command_line: Vec<u8>, main: AnyMain) -> N
 fn start(node: NodeId, command_line: Vec<u8>, main: AnyMain) -> Pin<Box<dyn Runnable>> {
     let statics = guard::unguarded(|| LINKED.initial_statics.get_or_init(Initial::new).start(&main));
     let running = Running::new(node, command_line, statics);
-    let thread = Thread::new(running.clone(), None);
+    let thread = Thread::spawn(running.clone(), "main", move || run(&main));
     thread.points.are_on.set(true);
-    let started = guard::unguarded(|| {
-        std::thread::Builder::new().name("main".to_owned()).stack_size(STACK).spawn(move || {
-            thread.begin();
-            run(&main)
-        })
-    });
-    if let Err(error) = started {
-        panic!("cannot start a thread for a process: {error}");
-    }
-    thread.await_begin();
     // It fails if the test has put a file at `/tmp`.
     _ = kernel::on_node(node, || LINKED.kernel.mount_for_linked());
     Box::pin(Process { node, running, main: Turns::new(thread), handled: asked_to_end(node) })

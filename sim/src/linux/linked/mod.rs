@@ -25,6 +25,7 @@ mod place;
 mod points;
 mod retained;
 pub(crate) mod space;
+pub(crate) mod spare;
 mod statics;
 mod swap;
 mod switch;
@@ -101,8 +102,10 @@ fn install() {
         guard::unguarded(crate::engine::trace::logs::begin_on_world_thread);
         guard::unguarded(points::install);
         guard::unguarded(parked::install);
+        parallel::prepare();
         guard::refuse_files();
         exit::clean_up();
+        crate::linux::interpose::signal_stack::enlarge();
         faults::install();
     });
 }

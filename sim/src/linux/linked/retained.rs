@@ -6,6 +6,7 @@ use std::cell::Cell;
 use std::fs::File;
 use std::io::Read;
 
+use super::spare;
 use crate::engine::property::found;
 use crate::engine::with_world;
 use crate::linux::syscall::page_size;
@@ -45,7 +46,7 @@ impl Retained {
             unsafe { libc::setrlimit(libc::RLIMIT_AS, &libc::rlimit { rlim_cur: raised, ..self.limit }) };
         let added = if code == 0 { raised - limit } else { 0 };
         let Some(used) = (retained > limit / 2).then(Used::read).flatten() else { return };
-        let exhausted = if used.ram > limit {
+        let exhausted = if used.ram > limit - spare::reserved_bytes() {
             "more RAM than the limit allows"
         } else if retained.min(used.address_space) > added + limit / 2 {
             "most of the address space that the host allows (`ulimit -v`)"

@@ -18,8 +18,9 @@ use tokio::runtime::Handle;
 
 use super::entrance::as_caller;
 use super::faults::Fatal;
-use super::life::Running;
+use super::life::{Running, STACK};
 use super::points::Points;
+use super::spare::{self, Spare};
 use super::turn::Turn;
 use super::waiting::wait;
 use super::{LINKED, parallel, parked};
@@ -39,7 +40,8 @@ pub(super) struct Thread {
     pub(super) in_kernel: Rc<kernel::Thread>,
     pub(super) points: Points,
     pub(super) fatal: RefCell<Option<Fatal>>,
-    turn: Turn,
+    turn: &'static Turn,
+    spare: Option<&'static Spare>,
     /// The real tid.
     id: AtomicI32,
     context: ContextOfWorld,
@@ -60,13 +62,18 @@ thread_local! {
 
 impl Thread {
     /// Creates the state of a thread that the caller starts. It has the first turn, until it waits for one.
-    pub(super) fn new(running: Rc<Running>, creator: Option<&Thread>) -> &'static Shared<Thread> {
+    fn new(
+        running: Rc<Running>,
+        creator: Option<&Thread>,
+        spare: Option<&'static Spare>,
+    ) -> &'static Shared<Thread> {
         let state = Thread {
             in_kernel: LINKED.kernel.start_thread(&running.process, creator.map(|it| &*it.in_kernel)),
             running,
             points: Points::default(),
             fatal: RefCell::default(),
-            turn: Turn::new(),
+            turn: spare.map_or_else(|| &*Box::leak(Box::new(Turn::new())), |spare| &spare.turn),
+            spare,
             id: AtomicI32::new(0),
             context: ContextOfWorld::here(),
             carrier: Carrier::here(),
@@ -78,6 +85,30 @@ impl Thread {
         Box::leak(Box::new(unsafe { Shared::new(state) }))
     }
 
+    /// Starts a thread of std with the stack of a main thread. It calls `main` in its first turn.
+    ///
+    /// # Panics
+    /// If the host cannot start another thread.
+    pub(super) fn spawn(
+        running: Rc<Running>,
+        name: &str,
+        main: impl FnOnce() + Send + 'static,
+    ) -> &'static Shared<Thread> {
+        let thread = Thread::new(running, None, spare::take(STACK));
+        let begin = move || {
+            thread.begin();
+            main();
+        };
+        guard::unguarded(|| {
+            let builder = std::thread::Builder::new().name(name.to_owned()).stack_size(STACK);
+            if let Err(error) = spare::offer(thread.spare, || builder.spawn(begin)) {
+                panic!("cannot start a thread for a node: {error}");
+            }
+        });
+        thread.await_begin();
+        thread
+    }
+
     /// Runs the thread until it blocks or ends. Returns whether it has ended.
     fn run(&self) -> bool {
         if self.has_ended() {
@@ -85,6 +116,9 @@ impl Thread {
         }
         if !self.turn.give() {
             return false;
+        }
+        if self.spare.is_some() {
+            return true;
         }
         // Wait for the kernel thread to exit: it still frees memory, which affects later addresses.
         // SAFETY: asks only whether the thread exists.
@@ -124,16 +158,17 @@ impl Thread {
     }
 
     /// Waits until the new thread has parked. Until then it runs concurrently with this one.
-    pub(super) fn await_begin(&self) {
+    fn await_begin(&self) {
         guard::unguarded(|| self.turn.await_begin());
     }
 }
 
 impl Shared<Thread> {
     /// Begins the thread that calls this: waits for its first turn. From then on it runs code of its process.
-    pub(super) fn begin(&'static self) {
+    fn begin(&'static self) {
         // SAFETY: only returns a number.
-        self.id.store(unsafe { libc::syscall(libc::SYS_gettid) } as i32, Ordering::Relaxed);
+        let own_id = || unsafe { libc::syscall(libc::SYS_gettid) } as i32;
+        self.id.store(self.spare.map_or_else(own_id, |spare| spare.id.get()), Ordering::Relaxed);
         self.turn.begin();
         // SAFETY: this thread only runs while the thread of the world is in `Thread::run`.
         unsafe { self.context.adopt() };
@@ -328,12 +363,19 @@ pub(super) unsafe fn create(
     main: ThreadMain,
     argument: *mut c_void,
 ) -> c_int {
-    let thread = Thread::new(current().running.clone(), Some(current()));
+    // SAFETY: the caller's own attributes.
+    let thread =
+        Thread::new(current().running.clone(), Some(current()), unsafe { spare::take_for(attributes) });
     thread.points.are_on.set(true);
     parallel::on_new_thread(current(), thread);
     let start = Box::into_raw(Box::new(Start { thread, main, argument }));
     // SAFETY: the caller's own arguments, and a function that takes over `start`.
-    let code = unsafe { create(number, attributes, begin, start.cast()) };
+    let code = unsafe {
+        match thread.spare {
+            Some(spare) => spare.launch(number, begin, start.cast()),
+            None => create(number, attributes, begin, start.cast()),
+        }
+    };
     if code != 0 {
         // SAFETY: the thread was not started, so the box is still this function's.
         drop(unsafe { Box::from_raw(start) });

@@ -21,12 +21,23 @@ pub(super) struct Turn {
     switch: Switch,
     /// Whether the thread has run its last destructor.
     is_ending: Cell<bool>,
+    /// Whether it belongs to a [spare thread](super::spare), whose kernel thread is not in this process.
+    is_of_spare: bool,
 }
 
 impl Turn {
     /// Returns the turn of a thread that the caller starts. The thread has it until it [begins](Turn::begin).
     pub(super) fn new() -> Turn {
-        Turn { side: AtomicU32::new(Side::Thread as u32), switch: Switch::new(), is_ending: Cell::new(false) }
+        Turn {
+            side: AtomicU32::new(Side::Thread as u32),
+            switch: Switch::new(),
+            is_ending: Cell::new(false),
+            is_of_spare: false,
+        }
+    }
+
+    pub(super) fn of_spare() -> Turn {
+        Turn { is_of_spare: true, ..Turn::new() }
     }
 
     /// Waits until the new thread has parked. Until then it runs concurrently with this one.
@@ -36,7 +47,9 @@ impl Turn {
 
     /// Begins the calling thread: waits until the world gives it its first turn.
     pub(super) fn begin(&'static self) {
-        if self.switch.is_allowed {
+        // A spare thread has left its kernel thread long before a process gets it.
+        let has_left = self.is_of_spare && self.is(Side::World);
+        if self.switch.is_allowed && !has_left {
             // SAFETY: this is the first call. `sleep` uses neither thread-local nor static variables.
             unsafe { self.switch.leave(sleep, self) };
         } else {

@@ -97,6 +97,7 @@ impl World {
             return self.refuse_node(name, super::NO_EXECUTABLES);
         }
         crate::guard::trial::abandon();
+        crate::guard::progress::forbid_reuse();
         let handle = match Handle::new(program) {
             Ok(handle) => Rc::new(handle),
             Err(why) => panic!("node '{name}' cannot start: {why}"),

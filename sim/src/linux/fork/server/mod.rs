@@ -11,6 +11,7 @@ mod channel;
 #[cfg(target_env = "gnu")]
 mod heap;
 mod process;
+mod settings;
 mod snapshot;
 
 use std::io;
@@ -22,7 +23,7 @@ use std::time::Duration;
 
 use super::progress::Page;
 use super::{Side, end, fork, interpret, watch_until_readable};
-use crate::guard::ForkError;
+use crate::guard::{ForkError, ForkPurpose};
 use channel::{AGAIN, END, Event, FORK, FORK_FOR_REUSE, Mailbox, Socket};
 
 /// A copy of this process that answers each request in a fork of itself.
@@ -54,7 +55,11 @@ impl ForkServer {
     ///
     /// # Errors
     /// If the process cannot be created.
-    pub fn start(stack_size: usize, answer: &dyn Fn(&[u8]) -> Vec<u8>) -> io::Result<ForkServer> {
+    pub fn start(
+        purpose: ForkPurpose,
+        stack_size: usize,
+        answer: &dyn Fn(&[u8]) -> Vec<u8>,
+    ) -> io::Result<ForkServer> {
         for attempt in 1..=super::ATTEMPTS + 1 {
             let (own, other) = UnixStream::pair()?;
             let mut link = Link {
@@ -65,7 +70,7 @@ impl ForkServer {
             };
             let Side::Parent { child: pid, .. } = fork()? else {
                 link.socket = Socket(other);
-                process::serve(&link, attempt, stack_size, answer)
+                process::serve(&link, attempt, purpose, stack_size, answer)
             };
             drop(other);
             if link.socket.event().is_ok() {
@@ -86,8 +91,8 @@ impl ForkServer {
         self.ask(FORK, limit, request)
     }
 
-    /// Does the same in the fork that waits, or in a new one that may wait afterwards. Only its memory is restored in
-    /// between, so the answer should change nothing else, as in a trial run.
+    /// Does the same in the fork that waits, or in a new one that may wait afterwards. Its memory is restored in
+    /// between, and what the simulator itself has changed. A run whose world has had access to the host ends the fork.
     pub fn in_reused_fork(&self, limit: Duration, request: &[u8]) -> Result<Vec<u8>, ForkError> {
         self.ask(if self.has_waiting_fork() { AGAIN } else { FORK_FOR_REUSE }, limit, request)
     }

@@ -10,8 +10,10 @@ use super::channel::{AGAIN, Event, FORK, FORK_FOR_REUSE};
 #[cfg(target_env = "gnu")]
 use super::heap::Heap;
 use super::snapshot::{Snapshot, Storage};
+use crate::guard::ForkPurpose;
 use crate::linux::fork::{self, processor_time, processor_time_of_children, progress};
 use crate::linux::interpose::trap;
+use crate::linux::linked::spare;
 use crate::linux::syscall::page_size;
 
 /// The CPU time after which a fork is no longer reused. It is pinned to a CPU, which may have become a bad choice.
@@ -20,7 +22,13 @@ const LIFETIME: Duration = Duration::from_millis(500);
 type Answer<'a> = &'a dyn Fn(&[u8]) -> Vec<u8>;
 
 /// Makes a fork for each command, until the owner is gone.
-pub(super) fn serve(link: &Link, attempt: u32, stack_size: usize, answer: Answer<'_>) -> ! {
+pub(super) fn serve(
+    link: &Link,
+    attempt: u32,
+    purpose: ForkPurpose,
+    stack_size: usize,
+    answer: Answer<'_>,
+) -> ! {
     #[cfg(target_env = "gnu")]
     Heap::limit_arenas();
     if !fork::begin(attempt) {
@@ -30,7 +38,14 @@ pub(super) fn serve(link: &Link, attempt: u32, stack_size: usize, answer: Answer
     let next_command = || link.socket.command().unwrap_or_else(|_| exit());
     // Many owners never ask, so the rest waits until now.
     let mut command = next_command();
-    fork::prepare();
+    match purpose {
+        ForkPurpose::General => fork::prepare(),
+        ForkPurpose::Trials => fork::prepare_trials(),
+        ForkPurpose::Threads => {
+            fork::prepare();
+            spare::prepare();
+        }
+    }
     // SAFETY: this function never returns, so the page stays.
     unsafe { progress::use_state(link.page.state()) };
     // Without the trap, a run could change more than its memory unnoticed.
@@ -60,7 +75,7 @@ pub(super) fn serve(link: &Link, attempt: u32, stack_size: usize, answer: Answer
 
 /// Returns true in the fork, and false in the server once the fork has ended.
 fn fork_and_wait(link: &Link) -> bool {
-    // SAFETY: the server has one thread.
+    // SAFETY: the other threads of the server are spare ones, which sleep and hold no lock.
     let event = match unsafe { libc::fork() } {
         0 => return true,
         -1 => Event::Failed { errno: io::Error::last_os_error().raw_os_error().unwrap_or(libc::EAGAIN) },
@@ -83,8 +98,9 @@ fn reply_repeatedly(link: &Link, answer: Answer<'_>, storage: &mut Storage, stac
     loop {
         reply(link, answer);
         let cpu_time = processor_time();
+        let may_continue = cpu_time < LIFETIME && !link.page.state().forbids_reuse();
         // SAFETY: this frame is below the limit, and owns no memory. After a failure the fork exits.
-        let continues = snapshot.as_mut().is_some_and(|it| cpu_time < LIFETIME && unsafe { it.restore() })
+        let continues = snapshot.as_mut().is_some_and(|it| may_continue && unsafe { it.restore() })
             && link.socket.send_event(Event::Waits { cpu_time }).is_ok()
             && link.socket.command().is_ok_and(|command| command == AGAIN);
         if !continues {

@@ -9,13 +9,14 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::ptr::null_mut;
 
+use super::settings::ProcessSettings;
 use crate::linux::fork::page_map::PageMap;
 use crate::linux::syscall::page_size;
 
 /// With more saved bytes, or more bytes of mappings, a new fork is cheaper than restoring one.
 const MAX_SAVED: usize = 8 << 20;
-const MAX_MAPPED: usize = 256 << 20;
-const MAX_REGIONS: usize = 256;
+const MAX_MAPPED: usize = 512 << 20;
+const MAX_REGIONS: usize = 512;
 /// The longest text of `/proc/self/maps`.
 const MAX_LISTING: usize = 64 << 10;
 
@@ -25,6 +26,8 @@ pub(super) struct Storage {
     later_listing: [u8; MAX_LISTING],
     /// The mappings without a file. Their untouched pages are not saved.
     anonymous: List<Range<usize>, MAX_REGIONS>,
+    /// The ranges between the mappings, in which a run may have left its own.
+    gaps: List<Range<usize>, MAX_REGIONS>,
     /// The addresses of the saved pages, in ascending order.
     pages: List<usize, { MAX_SAVED / 4096 }>,
     content: [u8; MAX_SAVED],
@@ -66,6 +69,7 @@ pub(super) struct Snapshot<'a> {
     listing_length: usize,
     page_map: PageMap,
     free_descriptor: i32,
+    settings: ProcessSettings,
 }
 
 impl Snapshot<'_> {
@@ -82,6 +86,7 @@ impl Snapshot<'_> {
         let page_map = PageMap::open().ok()?;
         let free_descriptor = maps.try_clone().ok()?.as_raw_fd();
         let listing = read(&maps, &mut storage.listing)?;
+        find_gaps(listing, &mut storage.gaps)?;
         let mut mapped = 0;
         for line in str::from_utf8(listing).ok()?.lines() {
             let Mapping { mut memory, is_private_and_writable: true, has_file } = Mapping::parse(line)?
@@ -110,17 +115,38 @@ impl Snapshot<'_> {
             // SAFETY: a readable page outside of the storage, which no other thread can change.
             unsafe { copy.as_mut_ptr().copy_from_nonoverlapping(*page as *const u8, size) };
         }
-        Some(Snapshot { listing_length: listing.len(), storage, maps, page_map, free_descriptor })
+        Some(Snapshot {
+            listing_length: listing.len(),
+            storage,
+            maps,
+            page_map,
+            free_descriptor,
+            settings: ProcessSettings::read(),
+        })
     }
 
-    /// Returns whether the process has one thread, the same mappings and no further descriptor.
-    fn fits(&mut self) -> bool {
+    /// Returns whether the process has one thread, the same end of the heap and no further descriptor.
+    fn fits(&self) -> bool {
         // The folder has two links and one for each thread. A thread that has been joined may still be exiting.
         let is_alone = || fs::metadata("/proc/self/task").is_ok_and(|folder| folder.nlink() == 3);
-        let Storage { listing, later_listing, .. } = self.storage;
         (is_alone() || (0..10).inspect(|_| std::thread::yield_now()).any(|_| is_alone()))
-            && read(&self.maps, later_listing) == Some(&listing[..self.listing_length])
+            && self.settings.has_same_heap_end()
             && self.maps.try_clone().is_ok_and(|copy| copy.as_raw_fd() == self.free_descriptor)
+    }
+
+    fn has_same_mappings(&mut self) -> bool {
+        let Storage { listing, later_listing, .. } = self.storage;
+        read(&self.maps, later_listing) == Some(&listing[..self.listing_length])
+    }
+
+    /// Removes the mappings that a run has added, such as the large blocks of its processes. Returns whether that suffices.
+    ///
+    /// # Safety
+    /// Nothing may use that memory any more.
+    unsafe fn restore_mappings(&mut self) -> bool {
+        // SAFETY: by this function's contract.
+        let unmap = |gap: &Range<usize>| unsafe { libc::munmap(gap.start as *mut _, gap.len()) == 0 };
+        self.has_same_mappings() || self.storage.gaps.items().iter().all(unmap) && self.has_same_mappings()
     }
 
     /// Restores the memory, and returns whether that was possible.
@@ -129,7 +155,8 @@ impl Snapshot<'_> {
     /// The frames of the caller must be below the stack limit, and refer to nothing that was allocated after the
     /// snapshot. If this fails, the process must end without using its heap.
     pub(super) unsafe fn restore(&mut self) -> bool {
-        if !self.fits() {
+        // SAFETY: no other thread exists, and the caller refers to nothing that a run has mapped.
+        if !(self.fits() && unsafe { self.restore_mappings() } && self.settings.restore()) {
             return false;
         }
         let size = page_size() as usize;
@@ -150,6 +177,18 @@ impl Snapshot<'_> {
         }
         true
     }
+}
+
+/// Lists the unmapped ranges, up to the last mapping below the stack of the main thread, which grows by itself.
+fn find_gaps(listing: &[u8], gaps: &mut List<Range<usize>, MAX_REGIONS>) -> Option<()> {
+    let mut previous_end = None;
+    for line in str::from_utf8(listing).ok()?.lines().take_while(|line| !line.ends_with("[stack]")) {
+        let memory = Mapping::parse(line)?.memory;
+        if let Some(end) = previous_end.replace(memory.end).filter(|end| *end < memory.start) {
+            gaps.push(end..memory.start)?;
+        }
+    }
+    Some(())
 }
 
 /// A line of `/proc/self/maps`.
