@@ -126,6 +126,9 @@
     allow(dead_code, unused_imports, reason = "much serves only processes and executables")
 )]
 
+// The API reference lists the methods of `World` in the order of their modules.
+mod world;
+
 mod config;
 mod engine;
 pub mod fs;
@@ -154,7 +157,6 @@ mod sim;
 #[doc(hidden)]
 pub mod text;
 pub mod time;
-mod world;
 
 pub use config::Config;
 pub use engine::crash_point::CrashPoint;

@@ -89,6 +89,23 @@ async fn registers(stage: Stage) {
     .await;
 }
 
+#[story(edition = 3, seeds = 3, from = 1, native = true, catches = ["forgets"])]
+async fn one_register(stage: Stage) {
+    let mut register = None;
+    serve(stage, Workload::kv().keys(1), move |stage, _, op| match op {
+        KvOp::Get { key } | KvOp::Put { key, .. } if key != "k0" => panic!("a second key, {key}"),
+        KvOp::Get { .. } if stage.bug() == Some("forgets") && is_final(stage) => Ok(None),
+        KvOp::Get { .. } => Ok(register.clone()),
+        KvOp::Put { value, .. } => Ok(register.replace(value)),
+    })
+    .await;
+}
+
+#[test]
+fn a_single_key_is_read_back() {
+    detects("one_register", "forgets", 1, "NOT LINEARIZABLE");
+}
+
 #[test]
 fn unfinished_final_reads_show_a_loss() {
     let folder = tempfile::tempdir().unwrap();

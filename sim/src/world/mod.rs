@@ -1,8 +1,11 @@
 //! The control of a world by a test.
 
-mod disks;
-mod network;
+// The API reference lists methods in the order of their modules, so the most needed come first.
 mod nodes;
+
+mod network;
+
+mod disks;
 mod observed;
 
 pub use disks::Damage;
@@ -28,9 +31,51 @@ use crate::engine::{CONTEXT, ThreadContext, Watcher, with_shared_world, with_wor
 use crate::net::{Counters, Tally};
 use crate::outcome::FindingKind;
 
-/// The world on this thread, for the test that runs in it: creates nodes and injects faults.
+/// The simulated machines of a run, with their network, disks and clocks. A test uses it to start nodes and to inject
+/// faults at moments of its own choice.
 ///
-/// Code of a node should not use it, because a real process has no such access.
+/// A story gets it from `Stage::world`, and a bare simulation from [`Sim::run`](crate::Sim::run). It is a handle that can be
+/// copied. Its methods take effect at once, and virtual time passes only while the test awaits something. Code of a node
+/// should not use it, because a real process has no such access.
+///
+/// ```
+/// use std::time::Duration;
+/// use stormglass_sim::net::{TcpListener, TcpStream};
+/// use stormglass_sim::{Seed, Sim, World, time};
+///
+/// async fn serve() -> std::io::Result<()> {
+///     let listener = TcpListener::bind("0.0.0.0:80").await?;
+///     loop {
+///         listener.accept().await?;
+///     }
+/// }
+///
+/// async fn connects() -> bool {
+///     matches!(time::timeout(Duration::from_secs(5), TcpStream::connect("server:80")).await, Ok(Ok(_)))
+/// }
+///
+/// async fn test(world: World) {
+///     world.node("server", serve);
+///     let client = world.node("client", std::future::pending::<()>);
+///     world.partition(&[client], &world.hosts(["server"]));
+///     assert!(!world.spawn_on(client, connects()).await.unwrap());
+///     world.heal();
+///     assert!(world.spawn_on(client, connects()).await.unwrap());
+/// }
+///
+/// Sim::new(Seed(1)).run(test).unwrap();
+/// ```
+///
+/// | to | call |
+/// | --- | --- |
+/// | start unmodified Rust code, a node that uses this crate's API, or an executable | [`process`](World::process), [`node`](World::node), [`exec`](World::exec) |
+/// | run code on a node, or wait for a node's end | [`spawn_on`](World::spawn_on), [`wait`](World::wait) |
+/// | find nodes by their host names | [`host`](World::host), [`hosts`](World::hosts) |
+/// | stop a node and start it again | [`crash`](World::crash), [`power_off`](World::power_off), [`restart`](World::restart) |
+/// | freeze a node | [`pause`](World::pause), [`resume`](World::resume) |
+/// | cut links | [`partition`](World::partition), [`heal`](World::heal) |
+/// | delay or lose messages | [`hold_between`](World::hold_between), [`release_between`](World::release_between), [`links`](World::links) |
+/// | read the time, or make a choice that follows from the seed | [`now`](World::now), [`stream`](World::stream) |
 #[derive(Clone, Copy, Debug)]
 pub struct World {
     here: PhantomData<*const ()>,

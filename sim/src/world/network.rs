@@ -88,7 +88,7 @@ impl World {
         with_world(|world| world.executables.movable_names.insert(name.to_owned(), node));
     }
 
-    /// Holds a link: messages that would arrive wait until it is released.
+    /// Holds the link from one node to another: messages that would arrive wait until it is released.
     pub fn hold(self, from: NodeId, to: NodeId) {
         with_world(|world| world.set_held(from, to, true));
     }
@@ -96,6 +96,18 @@ impl World {
     /// Releases a held link: the waiting messages arrive immediately, in their original order.
     pub fn release(self, from: NodeId, to: NodeId) {
         with_world(|world| world.set_held(from, to, false));
+    }
+
+    /// Holds the links between two nodes, in both directions.
+    pub fn hold_between(self, a: NodeId, b: NodeId) {
+        self.hold(a, b);
+        self.hold(b, a);
+    }
+
+    /// Releases the links between two nodes, in both directions.
+    pub fn release_between(self, a: NodeId, b: NodeId) {
+        self.release(a, b);
+        self.release(b, a);
     }
 
     /// Sets the configuration of the link from one node to another.

@@ -135,6 +135,35 @@ impl World {
         with_world(|world| world.names.get(name).copied())
     }
 
+    /// Returns the node with this host name, so that a fault can name its target: `world.crash(world.host("n1"))`.
+    ///
+    /// # Panics
+    /// If there is no such node. [`id`](World::id) returns `None` instead.
+    #[track_caller]
+    pub fn host(self, name: &str) -> NodeId {
+        let Some(node) = self.id(name) else {
+            let count = with_world(|world| world.nodes.len());
+            let nodes = (0..count).map(NodeId::at).filter(|node| *node != NodeId::WORLD);
+            let names: Vec<_> = nodes.map(|node| self.name(node)).collect();
+            panic!("there is no node '{name}'; the nodes are {names:?}");
+        };
+        node
+    }
+
+    /// Does the same for a group: `world.partition(&world.hosts(["n1"]), &world.hosts(["n2", "n3"]))`.
+    ///
+    /// # Panics
+    /// If one of the nodes does not exist.
+    #[track_caller]
+    pub fn hosts(self, names: impl IntoIterator<Item: AsRef<str>>) -> Vec<NodeId> {
+        let mut nodes = Vec::new();
+        // A closure would hide the caller from the panic.
+        for name in names {
+            nodes.push(self.host(name.as_ref()));
+        }
+        nodes
+    }
+
     /// Returns the name of a node.
     pub fn name(self, node: NodeId) -> String {
         with_world(|world| world.node_name(node).to_owned())

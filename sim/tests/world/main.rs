@@ -5,6 +5,7 @@ mod crash_points;
 mod determinism;
 mod disk_model;
 mod files;
+mod hosts;
 mod links;
 mod nodes;
 mod properties;

@@ -6,10 +6,8 @@
 //!
 //! A story file runs the same phases, with the same operations and faults. The [crate's page](crate) has an example.
 
-mod administration;
 mod caller;
 mod client;
-mod embedded;
 pub(crate) mod engine;
 mod invariant;
 mod library;
@@ -18,7 +16,6 @@ mod member;
 pub(crate) mod misfits;
 mod run;
 pub(crate) mod run_history;
-mod settings;
 pub(crate) mod workload;
 
 use std::cell::RefCell;
@@ -64,7 +61,44 @@ pub(crate) const FILE_OF_SERVERS: &str = file!();
 #[derive(Debug)]
 pub struct Remote;
 
-/// A cluster test that is being set up. [`Stage::cluster`] creates it, and [`run`](Cluster::run) performs it.
+/// A test of a replicated system. You supply the servers and a function that performs one operation. The test generates
+/// operations, injects faults, reads all data back, and checks the history and the recovery.
+///
+/// [`Stage::cluster`] creates this builder, and [`run`](Cluster::run) performs the test. Every setting has a default.
+///
+/// ```
+/// use stormglass_harness::cluster::{KvOp, OpError, Workload};
+/// use stormglass_harness::{Stage, Weather};
+/// # async fn serve(number: u64) {}
+/// # async fn get(server: u64, key: &str) -> std::io::Result<Option<String>> { Ok(None) }
+/// # async fn put(server: u64, key: &str, value: &str) -> std::io::Result<()> { Ok(()) }
+///
+/// async fn client(server: u64, op: KvOp) -> Result<Option<String>, OpError> {
+///     match op {
+///         KvOp::Get { key } => Ok(get(server, &key).await?),
+///         KvOp::Put { key, value } => Ok(put(server, &key, &value).await.map(|()| None)?),
+///     }
+/// }
+///
+/// // In a test, this function has the attribute `#[stormglass::story(edition = 3, workers = 2)]`.
+/// async fn clients_see_one_copy(stage: Stage) {
+///     let cluster = stage.cluster().processes("n", 3, serve).weather(Weather::default().max_down(3));
+///     cluster.run(Workload::kv(), client).await;
+/// }
+/// ```
+///
+/// | to | call |
+/// | --- | --- |
+/// | start servers that use tokio or std | [`processes`](Cluster::processes) |
+/// | test a library that has no server | [`embedded`](Cluster::embedded) |
+/// | perform the test with a [`Workload`], without or with connections | [`run`](Cluster::run), [`run_with`](Cluster::run_with) |
+/// | choose the faults | [`weather`](Cluster::weather) |
+/// | prepare the system, for example a table | [`setup`](Cluster::setup) |
+/// | set the number of clients, and how long they wait | [`clients`](Cluster::clients), [`timeout`](Cluster::timeout) |
+/// | add maintenance, or changes of members | [`action`](Cluster::action), [`membership`](Cluster::membership) |
+///
+/// `run`, `setup`, `action`, `membership` and `converges` are listed twice below. After `embedded`, their functions get the
+/// handle of the library in place of a server's number.
 ///
 /// Each call of [`nodes`](Cluster::nodes), [`processes`](Cluster::processes), [`executables`](Cluster::executables) or
 /// [`servers`](Cluster::servers) adds a *group* of servers that replicate the same data. All groups get faults, and the
@@ -391,3 +425,9 @@ impl Cluster {
         run::run(self, workload, functions).await;
     }
 }
+
+// The API reference lists methods in the order of the source, so these modules follow the most needed ones above.
+mod settings;
+
+mod administration;
+mod embedded;

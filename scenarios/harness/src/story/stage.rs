@@ -14,7 +14,48 @@ use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::RandomStream;
 use crate::weather::conditions::Condition;
 
-/// The handle that a story gets: the world of this run, the planted bug, and the steps, faults and checks of the story.
+/// The argument of a story, through which it starts clients, injects random faults and checks the result.
+///
+/// A story runs once for each seed, with a new stage and a new [`World`]. To test a replicated system, call
+/// [`cluster`](Stage::cluster), which supplies the clients, the faults and the checks. Otherwise start the servers in the
+/// [`world`](Stage::world), add clients, and await a [`storm`](Stage::storm). A panic of the story, a client or a server
+/// fails the run.
+///
+/// ```
+/// use std::time::Duration;
+/// use stormglass_harness::{Stage, Weather};
+/// # async fn serve() {}
+/// # async fn next_number() -> std::io::Result<u64> { Ok(1) }
+///
+/// // In a test, this function has the attribute `#[stormglass::story(edition = 3, workers = 2)]`.
+/// async fn numbers_only_grow(stage: Stage) {
+///     let server = stage.world().process("server", serve);
+///     let client = stage.client("client", async {
+///         let mut last = 0;
+///         for _ in 0..100 {
+///             if let Ok(number) = next_number().await {
+///                 assert!(number > last, "{number} after {last}");
+///                 last = number;
+///             }
+///             tokio::time::sleep(Duration::from_millis(100)).await;
+///         }
+///     });
+///     stage.storm(Weather::default(), &[server], &[client]).await;
+/// }
+/// ```
+///
+/// | to | call |
+/// | --- | --- |
+/// | test a replicated system | [`cluster`](Stage::cluster) |
+/// | start nodes, or inject a particular fault | [`world`](Stage::world) |
+/// | start one client, or several whose operations shrinking can remove | [`client`](Stage::client), [`clients`](Stage::clients) |
+/// | inject random faults for a while | [`storm`](Stage::storm) |
+/// | let each seed choose a value, such as a timeout | [`setting`](Stage::setting) |
+/// | check the clients' operations against a model | [`history`](Stage::history) |
+/// | require that the system recovers | [`clients_finish`](Stage::clients_finish), [`converges`](Stage::converges) |
+/// | declare that a node never ends, or may exit | [`runs_indefinitely`](Stage::runs_indefinitely), [`allow_exits`](Stage::allow_exits) |
+///
+/// Clones refer to the same run.
 #[derive(Clone)]
 pub struct Stage {
     world: World,

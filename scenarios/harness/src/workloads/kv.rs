@@ -6,9 +6,11 @@ use stormglass_checker::workloads::Operation;
 use stormglass_checker::{Model, Returned};
 
 use super::codec::{Codec, UNSET, call_on_key};
-use super::generator::{Op, OpMix};
-use super::{BasicGenerator, MappedGenerator};
+use super::generator::{Bias, Op, OpMix};
+use super::values::Values;
+use super::{BasicGenerator, Generate, MappedGenerator};
 use crate::history::access::{canonical, is_refusal};
+use crate::recovery::ProbeOp;
 
 pub(crate) type KvOperation = stormglass_checker::Operation<kv::Input, kv::Output>;
 
@@ -35,6 +37,51 @@ pub(crate) fn generator() -> MappedGenerator<Op, KvOp> {
         Op::Write { key, value } => KvOp::Put { key: format!("k{key}"), value: value.to_string() },
         other => unreachable!("registers have no {other:?}"),
     })
+}
+
+/// A wrapper that maps the keys `k0`, `k1` and so on of a generator to the first `count` of them.
+pub(crate) struct FewKeys {
+    pub(crate) generator: Box<dyn Generate<KvOp, Option<String>>>,
+    pub(crate) count: u64,
+}
+
+impl FewKeys {
+    fn fold(&self, mut op: KvOp) -> KvOp {
+        let (KvOp::Get { key } | KvOp::Put { key, .. }) = &mut op;
+        if let Some(number) = key.strip_prefix('k').and_then(|digits| digits.parse::<u64>().ok()) {
+            *key = format!("k{}", number % self.count);
+        }
+        op
+    }
+}
+
+impl Generate<KvOp, Option<String>> for FewKeys {
+    fn next(&mut self, client: &str, random: u64, bias: Bias) -> KvOp {
+        let op = self.generator.next(client, random, bias);
+        self.fold(op)
+    }
+
+    fn set_values(&mut self, values: Values) {
+        self.generator.set_values(values);
+    }
+
+    fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<KvOp> {
+        self.generator.probe(task, random).map(|op| self.fold(op))
+    }
+
+    fn note_unknown(&mut self) {
+        self.generator.note_unknown();
+    }
+
+    fn final_reads(&self) -> Vec<KvOp> {
+        let mut reads = Vec::new();
+        for read in self.generator.final_reads().into_iter().map(|op| self.fold(op)) {
+            if !reads.contains(&read) {
+                reads.push(read);
+            }
+        }
+        reads
+    }
 }
 
 pub(crate) struct KvCodec;

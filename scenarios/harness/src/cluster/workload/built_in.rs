@@ -6,7 +6,7 @@ use stormglass_checker::workloads;
 use crate::cluster::Workload;
 use crate::history::{BuiltIn, Level, ModelName, ScanRule};
 use crate::workloads::generator::{Op, OpMix};
-use crate::workloads::kv::{KvCodec, KvOp, generator};
+use crate::workloads::kv::{FewKeys, KvCodec, KvOp, generator};
 use crate::workloads::list::{ListCodec, ListOp};
 use crate::workloads::logs::{LogCodec, LogGenerator, LogOp, Message};
 use crate::workloads::store::{
@@ -41,6 +41,24 @@ impl Workload<KvOp, Option<String>> {
             Consistency::WritesFollowReads => Level::WritesFollowReads,
         };
         Workload::untyped(generator(), KvCodec, BuiltIn::Model(ModelName::Kv), level).distinctive_values()
+    }
+
+    /// Restricts [`kv`](Workload::kv) or [`kv_at`](Workload::kv_at) to `count` keys, from `k0` on. With one key, it tests a
+    /// single register.
+    ///
+    /// By default fresh keys keep coming, which shows more lost writes and keeps the history of each key short. With few keys
+    /// and many timeouts, the check may reach its budget and leave the run undecided.
+    ///
+    /// ```
+    /// let register = stormglass_harness::cluster::Workload::kv().keys(1);
+    /// ```
+    ///
+    /// # Panics
+    /// If `count` is 0.
+    #[track_caller]
+    pub fn keys(self, count: u64) -> Self {
+        assert!(count > 0, "a workload needs at least one key");
+        Workload { generator: Box::new(FewKeys { generator: self.generator, count }), ..self }
     }
 }
 
