@@ -58,12 +58,6 @@ fn with_clients<F: Future<Output = ()> + 'static>(server: fn() -> F) -> impl Asy
 }
 
 fn finds_only_the_race(racy: impl AsyncFn(World) + Copy, fixed: impl AsyncFn(World) + Copy) {
-    if std::env::var("TUNE").is_ok() {
-        let n = (1..=100)
-            .filter(|seed| run(*seed, Config::default(), TWO_WORKERS, racy).contains("RACE"))
-            .count();
-        return println!("FOUND {} {n}", std::thread::current().name().unwrap());
-    }
     let seed = first_race(100, TWO_WORKERS, racy).expect("some seed has the race");
     let traced = run(seed, Config { trace: true, ..Config::default() }, TWO_WORKERS, racy);
     assert_eq!(traced, run(seed, Config::default(), TWO_WORKERS, racy));
@@ -153,6 +147,33 @@ fn capturing_a_backtrace_does_not_change_the_run() {
         })
     });
     assert_eq!(digests[0], digests[1]);
+}
+
+/// The blocking pool of older versions of tokio has a lock of `parking_lot`, for which these tasks compete.
+#[test]
+fn addresses_do_not_change_the_run() {
+    let main = || async {
+        let block = async || {
+            for _ in 0..50 {
+                tokio::task::spawn_blocking(|| ()).await.unwrap();
+            }
+        };
+        for task in [(); 4].map(|()| tokio::spawn(block())) {
+            task.await.unwrap();
+        }
+    };
+    for seed in 1..=10 {
+        let [first, second] = [1, 300].map(|blocks| {
+            let server = move || {
+                (0..blocks).for_each(|size| _ = std::hint::black_box(vec![1_u8; 8 * size]).leak());
+                Builder::new_multi_thread().build().unwrap().block_on(main());
+            };
+            run(seed, Config::default(), TWO_WORKERS, async |world| {
+                _ = world.wait(world.process("server", server)).await
+            })
+        });
+        assert_eq!(first, second, "seed {seed}");
+    }
 }
 
 #[test]

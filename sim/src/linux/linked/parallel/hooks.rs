@@ -1,7 +1,7 @@
 //! Finds the functions of tokio and std in which parallel tasks have points, and redirects their first instructions.
 //!
 //! Neither library has a public hook for locks, and tokio's hook for polls needs an unstable build. The functions are
-//! private, so nothing here relies on their arguments, and one that is missing is reported.
+//! private, so no point relies on their arguments, and one that is missing is reported.
 
 use std::fs::OpenOptions;
 use std::hint::black_box;
@@ -16,7 +16,7 @@ use crate::guard;
 use crate::linux::fork::executable::{Function, functions_with, variables};
 use crate::linux::linked::arch::detour;
 
-/// A function that begins with a point.
+/// A hooked function.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Site {
     /// tokio is about to poll a task, or to drop its future or its output.
@@ -28,10 +28,16 @@ pub(super) enum Site {
     /// A `Mutex` of std has just been locked or is about to be unlocked, or an `RwLock` for writing. std then asks whether
     /// the thread panics, to poison the lock.
     StdLock,
+    /// A `Mutex` of `parking_lot` for which a thread waits is unlocked. This is no point, and the crate may be absent.
+    MutexHandOver,
+    /// The same for its `RwLock`.
+    RwLockHandOver,
 }
 
 impl Site {
-    const ALL: [Site; 4] = [Site::Poll, Site::Acquire, Site::Release, Site::StdLock];
+    /// In the order of their numbers.
+    pub(super) const ALL: [Site; 6] =
+        [Site::Poll, Site::Acquire, Site::Release, Site::StdLock, Site::MutexHandOver, Site::RwLockHandOver];
 
     fn path(self) -> &'static str {
         match self {
@@ -39,27 +45,32 @@ impl Site {
             Site::Acquire => "tokio::sync::batch_semaphore::Acquire as core::future::future::Future::poll",
             Site::Release => "tokio::sync::batch_semaphore::Semaphore::release",
             Site::StdLock => "std::panicking::panic_count::is_zero_slow_path",
+            Site::MutexHandOver => "parking_lot::raw_mutex::RawMutex::unlock_slow",
+            Site::RwLockHandOver => "parking_lot::raw_rwlock::RawRwLock::unlock_exclusive_slow",
         }
     }
 
-    fn description(self) -> &'static str {
+    /// Says where its points are, if it has any.
+    fn points(self) -> Option<&'static str> {
         match self {
-            Site::Poll => "tokio's polls",
-            Site::Acquire => "acquisitions of tokio's locks",
-            Site::Release => "releases of tokio's locks",
-            Site::StdLock => "std's locks",
+            Site::Poll => Some("tokio's polls"),
+            Site::Acquire => Some("acquisitions of tokio's locks"),
+            Site::Release => Some("releases of tokio's locks"),
+            Site::StdLock => Some("std's locks"),
+            Site::MutexHandOver | Site::RwLockHandOver => None,
         }
     }
 }
 
 /// Parts of the symbols of the sites, and of the functions for backtraces, in both manglings of Rust.
-const SYMBOL_PARTS: [&[u8]; 4] = [b"TaskIdGuard", b"batch_semaphore", b"is_zero_slow_path", b"9backtrace"];
+const SYMBOL_PARTS: [&[u8]; 4] = [b"TaskIdGuard", b"batch_semaphore", b"_slow", b"9backtrace"];
 
 /// The number of threads that panic. While it is zero, std does not call the function of [`Site::StdLock`].
 const PANIC_COUNT: &str = "std::panicking::panic_count::GLOBAL_PANIC_COUNT";
 
-/// A function that runs before a redirected one. It gets the number of the site and the return address.
-pub(in crate::linux::linked) type Hook = extern "C" fn(usize, usize);
+/// A function that runs before a redirected one. It gets the number of the site, the return address, and the
+/// second argument.
+pub(in crate::linux::linked) type Hook = extern "C" fn(usize, usize, &mut usize);
 
 /// New bytes for a place in the code of this program.
 pub(in crate::linux::linked) struct Patch {
@@ -107,7 +118,7 @@ fn find() -> Hooks {
         let is_reached = site != Site::StdLock || panic_count.is_some();
         match patches(site, &functions).filter(|_| is_reached) {
             Some(patches) => hooks.patches.extend(patches),
-            None => missing.push(site.description()),
+            None => missing.extend(site.points()),
         }
     }
     if !missing.is_empty() {

@@ -15,7 +15,7 @@ use self::hooks::Site;
 pub(crate) use self::hooks::prepare;
 pub(super) use self::hooks::{Hook, Patch};
 use super::points;
-use super::thread::Thread;
+use super::thread::{self, Thread};
 use crate::engine::with_world;
 use crate::engine::workers::{self, TaskMode};
 
@@ -114,19 +114,29 @@ fn hooked_thread() -> Option<&'static Thread> {
     points::preemptible().filter(|thread| thread.points.are_hooked.get())
 }
 
-/// Passes the point at the start of a hooked function, which has this number as a [`Site`] and returns to `caller`.
-extern "C" fn on_entry(site: usize, caller: usize) {
-    let Some(thread) = hooked_thread() else { return };
-    if site == Site::Poll as usize && ENDS_WAKE_UP.get() {
-        return;
-    }
-    if site == Site::StdLock as usize {
-        // No task is spawned here, since the lock may be one of tokio's scheduler.
-        if !hooks::is_in_backtrace(caller) && points::pass(thread) {
-            thread.points.has_held_lock.set(true);
+/// Runs at the start of a hooked function, which has this number as a [`Site`] and returns to `caller`.
+extern "C" fn on_entry(site: usize, caller: usize, second_argument: &mut usize) {
+    match (Site::ALL[site], hooked_thread()) {
+        // `parking_lot` decides by the address of a lock when to hand it directly to a waiter, which would show once threads
+        // compete. The argument `force_fair` makes it do so every time. Version 0.13 has neither that choice nor the argument.
+        (Site::MutexHandOver | Site::RwLockHandOver, _) => {
+            if thread::try_current().is_some_and(|thread| thread.points.are_hooked.get()) {
+                *second_argument = 1;
+            }
         }
-        return;
+        (_, None) => {}
+        (Site::Poll, _) if ENDS_WAKE_UP.get() => {}
+        // No task is spawned here, since the lock may be one of tokio's scheduler.
+        (Site::StdLock, Some(thread)) => {
+            if !hooks::is_in_backtrace(caller) && points::pass(thread) {
+                thread.points.has_held_lock.set(true);
+            }
+        }
+        (Site::Poll | Site::Acquire | Site::Release, Some(thread)) => pass_point_in_tokio(thread),
     }
+}
+
+fn pass_point_in_tokio(thread: &'static Thread) {
     thread.points.has_held_lock.set(false);
     // Switches grow rare in a long run, and so does the cost of waking the worker.
     if thread.is_near_switch(WAKE_AHEAD)

@@ -9,7 +9,7 @@ use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
 
 use crate::linux::linked::parallel::{Hook, Patch};
 
-const SLOTS: usize = 4;
+const SLOTS: usize = 6;
 const SLOT_SIZE: usize = 64;
 /// The length of `jmp` and `call` with a distance of 32 bits, and their opcodes.
 const JUMP_SIZE: usize = 5;
@@ -38,6 +38,7 @@ extern "C" fn call_hook() {
         ".endr",
         "mov rdi, r10",
         "mov rsi, [rsp + 56]",
+        "lea rdx, [rsp + 32]",
         "call r11",
         ".irp register, r9, r8, rcx, rdx, rsi, rdi",
         r"pop \register",
