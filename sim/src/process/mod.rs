@@ -149,6 +149,8 @@ pub const NO_EXECUTABLES: &str = "executables as nodes need Linux on x86-64 or a
 /// A preemption point, as `stormglass cargo` inserts them.
 #[doc(hidden)]
 pub use linked::point;
+#[doc(hidden)]
+pub use linked::prepare_fork_server;
 
 /// The prefix of the line that lists the unsupported features that a failed executable tried to
 /// use. The simulator appends this line to the executable's output.

@@ -12,6 +12,9 @@ pub(crate) fn add_process(name: &str, _: Vec<u8>, _: AnyMain) -> NodeId {
 /// Does nothing.
 pub extern "C" fn point() {}
 
+/// Does nothing.
+pub fn prepare_fork_server() {}
+
 pub(crate) mod space {
     pub(crate) fn begin(_: &str, _: &crate::process::Options) {}
 }

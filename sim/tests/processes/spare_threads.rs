@@ -7,7 +7,7 @@ use std::ptr::{null_mut, without_provenance_mut};
 use std::time::Duration;
 
 use stormglass_sim::guard::{self, ForkPurpose, ForkServer};
-use stormglass_sim::{Seed, Sim};
+use stormglass_sim::{Seed, Sim, process};
 
 use crate::in_fork;
 
@@ -23,7 +23,8 @@ fn finding_of(main: fn()) -> String {
     };
     let finding = in_fork(LIMIT, || {
         let answer = |_: &[u8]| guard::on_fresh_thread(1, STACK, run);
-        let server = ForkServer::start(ForkPurpose::Threads, STACK, &answer).unwrap();
+        let server =
+            ForkServer::start(ForkPurpose::Threads(process::prepare_fork_server), STACK, &answer).unwrap();
         let [first, second, third] = [(); 3].map(|()| server.in_reused_fork(LIMIT, &[]).unwrap());
         server.stop();
         assert!(first == second && first == third);

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::guard::{ForkPurpose, ForkServer};
+use stormglass_sim::process;
 
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::run::fork::{ForkedRuns, STEP};
@@ -39,14 +40,14 @@ struct ForkRequest<U> {
 }
 
 /// A fork server, and how its latest runs have ended.
-struct Server {
+struct ServerState {
     /// If it failed to start, only the runs that need a fork report the error.
     process: io::Result<Arc<ForkServer>>,
     /// The number of consecutive runs that have passed. It begins so that one suffices, since nothing has failed yet.
     passes: Cell<u32>,
 }
 
-impl Server {
+impl ServerState {
     fn count(&self, outcome: &RunResult) {
         self.passes
             .update(|passes| if outcome.verdict == Verdict::Holds { passes.saturating_add(1) } else { 0 });
@@ -62,10 +63,10 @@ enum ForkAge {
 }
 
 pub(super) struct WorkerForks {
-    main: Server,
+    main: ServerState,
     /// The server for runs on threads, in a program with `#[story]` tests. It is apart because its spare threads would slow
     /// down the trials.
-    for_threads: Option<Server>,
+    for_threads: Option<ServerState>,
     /// Holds back what a run prints, until it is known whether the run is repeated.
     output: Option<HeldOutput>,
     /// Whether the first step of a story needs threads, by the story's name.
@@ -91,12 +92,12 @@ impl WorkerForks {
             }
             fork.perform(&|mode| attempt(&story, &request, mode))
         };
-        let start = |purpose| Server {
+        let start = |purpose| ServerState {
             process: ForkServer::start(purpose, STACK, &answer).map(Arc::new),
             passes: Cell::new(PASSES_BEFORE_REUSE - 1),
         };
         let main = start(if has_trials { ForkPurpose::Trials } else { ForkPurpose::General });
-        let for_threads = has_trials.then(|| start(ForkPurpose::Threads));
+        let for_threads = has_trials.then(|| start(ForkPurpose::Threads(process::prepare_fork_server)));
         WorkerForks { main, for_threads, output, begins_on_threads: BTreeMap::new() }
     }
 
@@ -105,7 +106,7 @@ impl WorkerForks {
         all.filter_map(|server| server.process.as_ref().ok().cloned()).collect()
     }
 
-    fn server(&self, fork: ForkMode) -> &Server {
+    fn server(&self, fork: ForkMode) -> &ServerState {
         match (fork, &self.for_threads) {
             (ForkMode::Threads, Some(server)) => server,
             _ => &self.main,

@@ -146,8 +146,17 @@ pub(crate) struct Function {
     pub(crate) code: Range<usize>,
 }
 
+/// Returns the functions of tokio, std and `parking_lot` among which parallel tasks find their hooks, and those of std's
+/// backtraces. Returns `None` if this program has no symbols.
+pub(crate) fn runtime_functions() -> Option<&'static [Function]> {
+    /// Parts of their symbols, in both manglings of Rust.
+    const PARTS: [&[u8]; 4] = [b"TaskIdGuard", b"batch_semaphore", b"_slow", b"9backtrace"];
+    static FUNCTIONS: OnceLock<Option<Vec<Function>>> = OnceLock::new();
+    FUNCTIONS.get_or_init(|| crate::guard::unguarded(|| functions_with(&PARTS).ok())).as_deref()
+}
+
 /// Returns the Rust functions whose symbols contain one of these parts, in the order of their addresses.
-pub(crate) fn functions_with(parts: &[&[u8]]) -> io::Result<Vec<Function>> {
+fn functions_with(parts: &[&[u8]]) -> io::Result<Vec<Function>> {
     let table = SymbolTable::open()?;
     let mut paths = BTreeMap::new();
     table.names_with(parts, |offset, name| paths.extend(demangle::path(name).map(|path| (offset, path))))?;

@@ -33,6 +33,9 @@ pub use watch::on_watched_thread;
 
 use crate::guard::{ForkError, backtraces};
 
+/// The signals that report a CPU fault. Their handlers are installed in the host's kernel, not in the simulated one.
+pub(crate) const FAULTS: [i32; 4] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
+
 static IS_FORK: AtomicBool = AtomicBool::new(false);
 
 /// Returns whether this code runs in a fork that [`in_fork`] has created.
@@ -132,7 +135,7 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
 fn prepare() {
     prepare_trials();
     may_have_logger();
-    crate::linux::linked::parallel::prepare();
+    executable::runtime_functions();
 }
 
 /// Does the part of that work which runs without processes need.

@@ -1,6 +1,7 @@
 //! Threads and processes: a process may start threads, which take turns. Other nodes have one thread. None may start
 //! another program.
 
+use std::cell::Cell;
 use std::ffi::{c_char, c_int, c_ulong, c_void};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,7 +11,6 @@ use libc::{pid_t, pthread_attr_t, pthread_t};
 use super::process::{ThreadMain, process};
 use super::{confined, fail, interpose, refuse_confined, unguarded};
 use crate::guard::is_fork;
-use crate::linux::linked::spare;
 
 const THREAD: &str = "std::thread::spawn (pthread_create): a world has one thread; use sim::task::spawn";
 const PROCESS: &str =
@@ -19,12 +19,33 @@ const PROCESS: &str =
 /// Whether `rdtsc` may fault on a thread that traces executables.
 pub(crate) static COUNTER_MAY_FAULT: AtomicBool = AtomicBool::new(false);
 
+/// A thread that exists already, and can stand in for a new one.
+pub(crate) trait WaitingThread {
+    /// Does what `pthread_create` does.
+    ///
+    /// # Safety
+    /// The arguments must be valid for `pthread_create`, and `main` must begin the turns of the thread.
+    unsafe fn launch(&self, number: *mut pthread_t, main: ThreadMain, argument: *mut c_void) -> c_int;
+}
+
+thread_local! {
+    static OFFERED: Cell<Option<&'static dyn WaitingThread>> = const { Cell::new(None) };
+}
+
+/// Calls `spawn`, which gets this thread if there is one. std has no other way to pass it to `pthread_create`.
+pub(crate) fn offer<R>(thread: Option<&'static impl WaitingThread>, spawn: impl FnOnce() -> R) -> R {
+    OFFERED.set(thread.map(|thread| thread as _));
+    let result = spawn();
+    OFFERED.set(None);
+    result
+}
+
 interpose! {
     fn pthread_create(
         thread: *mut pthread_t, attributes: *const pthread_attr_t, main: ThreadMain, argument: *mut c_void
     ) -> c_int, absent libc::ENOSYS;
-    if let Some(_code) = confined().or(spare::offered().map(drop)) => {
-        if let Some(spare) = spare::offered() {
+    if let Some(_code) = confined().or(OFFERED.get().map(drop)) => {
+        if let Some(spare) = OFFERED.get() {
             // SAFETY: the caller's own arguments. The simulator offers the thread only to its own call.
             return unsafe { spare.launch(thread, main, argument) };
         }

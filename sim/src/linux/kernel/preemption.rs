@@ -77,7 +77,7 @@ const YIELD: u64 = 1;
 pub(crate) enum Switch {
     Yield,
     Stall(Duration),
-    /// It has passed many points at one instant, or gives way after an earlier switch. This is no decision.
+    /// It has passed many points at one instant, or yields after an earlier switch. This is no decision.
     Busy(Duration),
 }
 

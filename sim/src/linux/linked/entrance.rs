@@ -17,6 +17,7 @@ use crate::NodeId;
 use crate::engine::with_world;
 use crate::engine::{CONTEXT, events};
 use crate::guard::{is_inside, progress, unguarded};
+use crate::linux::fork::FAULTS;
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
 use crate::linux::interpose::refuse_confined;
 use crate::linux::kernel::{self, Action, Call, Caller, Delivery, Failure, Key, Result, Signal};
@@ -113,7 +114,7 @@ fn run_handler(signal: Signal, action: Action) {
 
 /// Returns whether a signal is a fault, such as a stack overflow. Its handler is a real one.
 pub(super) fn is_fault(signal: c_int) -> bool {
-    faults::FAULTS.contains(&signal)
+    FAULTS.contains(&signal)
 }
 
 /// The calls that allocators make.

@@ -14,12 +14,9 @@ use crate::engine::lifecycle::{self, StopKind};
 use crate::engine::property::found;
 use crate::engine::{panics, with_world};
 use crate::guard::{self, unguarded};
+use crate::linux::fork::FAULTS;
 use crate::linux::interpose::process::process;
 use crate::outcome::FindingKind;
-
-/// The signals that report a CPU fault. Their handlers are installed in the host's kernel, not in
-/// the simulated one.
-pub(crate) const FAULTS: [c_int; 4] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
 
 /// An access this near to the stack pointer, or to address 0, is a stack overflow, or through a null pointer.
 const NEAR: usize = 1 << 16;

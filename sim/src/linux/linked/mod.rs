@@ -19,13 +19,13 @@ mod hosted;
 mod life;
 mod memory;
 mod names;
-pub(crate) mod parallel;
+mod parallel;
 mod parked;
 mod place;
 mod points;
 mod retained;
 pub(crate) mod space;
-pub(crate) mod spare;
+mod spare;
 mod statics;
 mod swap;
 mod switch;
@@ -61,6 +61,7 @@ struct Linked {
     retained: retained::Retained,
     /// Whether the program was built with preemption points.
     has_points: Cell<bool>,
+    hooks: OnceCell<&'static parallel::Hooks>,
     /// Why the last look-up of a name failed.
     unknown_name: RefCell<Option<String>>,
     /// The static variables with which processes start: those at the creation of the first one.
@@ -82,6 +83,7 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         parked: parked::Parked::default(),
         retained: retained::Retained::new(),
         has_points: Cell::new(false),
+        hooks: OnceCell::new(),
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
         statics_in_place: InPlace::default(),
@@ -91,6 +93,12 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
     // SAFETY: a fork has one world with processes, and only its threads come here.
     Box::leak(Box::new(unsafe { Shared::new(state) }))
 });
+
+/// Prepares a fork server, so that its runs with processes can reuse a fork.
+pub fn prepare_fork_server() {
+    parallel::prepare();
+    spare::prepare();
+}
 
 /// Prepares this fork for processes. This is before their static variables are copied, so it leaves none that owns memory.
 fn install() {
@@ -102,7 +110,6 @@ fn install() {
         guard::unguarded(crate::engine::trace::logs::begin_on_world_thread);
         guard::unguarded(points::install);
         guard::unguarded(parked::install);
-        parallel::prepare();
         guard::refuse_files();
         exit::clean_up();
         crate::linux::interpose::signal_stack::enlarge();

@@ -15,6 +15,7 @@ use libc::{pthread_attr_t, pthread_t};
 use super::life::STACK;
 use super::turn::Turn;
 use crate::linux::interpose::process::ThreadMain;
+use crate::linux::interpose::spawn::WaitingThread;
 use crate::linux::kernel::Shared;
 use crate::linux::syscall::page_size;
 
@@ -29,7 +30,7 @@ const SUPPLIES: [Supply; 2] =
     [Supply { stack_size: STACK, count: 12 }, Supply { stack_size: 2 << 20, count: 24 }];
 
 /// A thread that has stopped at its start. A run uses it at most once.
-pub(crate) struct Spare {
+pub(super) struct Spare {
     pub(super) turn: Turn,
     /// The tid of its kernel thread. libc records it as the owner of locks, so no other thread may have it.
     pub(super) id: Cell<i32>,
@@ -49,11 +50,6 @@ struct Work {
 
 static SPARES: OnceLock<Vec<&'static Shared<Spare>>> = OnceLock::new();
 
-thread_local! {
-    /// The spare thread that this thread's next call of `pthread_create` uses.
-    static OFFERED: Cell<Option<&'static Spare>> = const { Cell::new(None) };
-}
-
 fn spares() -> impl Iterator<Item = &'static Spare> {
     SPARES.get().into_iter().flatten().map(|spare| &***spare)
 }
@@ -64,7 +60,7 @@ pub(super) fn reserved_bytes() -> u64 {
 }
 
 /// Starts the spare threads of a fork server, as far as the platform and the limits of the host allow.
-pub(crate) fn prepare() {
+pub(super) fn prepare() {
     // This relies on glibc, which leaves a thread with a stack of the program's alone in a fork. Only x86-64 is tested.
     if cfg!(not(all(target_env = "gnu", target_arch = "x86_64"))) || !Turn::new().switches() {
         return;
@@ -136,7 +132,7 @@ extern "C" fn begin(spare: *mut c_void) -> *mut c_void {
     spare.turn.begin();
     let Work { main, argument } = spare.work.get().expect("only `launch` lets a spare thread continue");
     spare.result.set(main(argument));
-    // libc now runs the destructors of thread-local variables, and the last of them ends the turns for good.
+    // libc now runs the destructors of thread-local variables, and the last of them ends the turns permanently.
     null_mut()
 }
 
@@ -159,30 +155,9 @@ pub(super) unsafe fn take_for(attributes: *const pthread_attr_t) -> Option<&'sta
     if start.addr().wrapping_add(size) == 0 || start.is_null() { take(size) } else { None }
 }
 
-/// Calls `spawn`, whose thread is the spare one if there is one. std has no other way to pass it to `pthread_create`.
-pub(super) fn offer<R>(spare: Option<&'static Spare>, spawn: impl FnOnce() -> R) -> R {
-    OFFERED.set(spare);
-    let result = spawn();
-    OFFERED.set(None);
-    result
-}
-
-/// Returns the thread that the running call of `pthread_create` must use.
-pub(crate) fn offered() -> Option<&'static Spare> {
-    OFFERED.get()
-}
-
-impl Spare {
-    /// Does what `pthread_create` does, and runs the thread until it waits for its first turn.
-    ///
-    /// # Safety
-    /// The arguments must be valid for `pthread_create`, and `main` must begin the turns of the thread.
-    pub(crate) unsafe fn launch(
-        &self,
-        number: *mut pthread_t,
-        main: ThreadMain,
-        argument: *mut c_void,
-    ) -> c_int {
+impl WaitingThread for Spare {
+    /// Runs the thread until it waits for its first turn.
+    unsafe fn launch(&self, number: *mut pthread_t, main: ThreadMain, argument: *mut c_void) -> c_int {
         // SAFETY: the caller's own place for the number.
         unsafe { number.write(self.number.get()) };
         self.work.set(Some(Work { main, argument }));

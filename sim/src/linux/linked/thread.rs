@@ -30,6 +30,7 @@ use crate::engine::waits::Stack;
 use crate::engine::{CONTEXT, ContextOfWorld, is_simulated, moment, statics};
 use crate::guard::{self, Carrier, progress};
 use crate::linux::interpose::process::{CreateThread, ThreadMain, any_process, enter};
+use crate::linux::interpose::spawn::{WaitingThread, offer};
 use crate::linux::interpose::trap;
 use crate::linux::kernel::{self, Shared};
 use crate::model::network::Waiters;
@@ -101,7 +102,7 @@ impl Thread {
         };
         guard::unguarded(|| {
             let builder = std::thread::Builder::new().name(name.to_owned()).stack_size(STACK);
-            if let Err(error) = spare::offer(thread.spare, || builder.spawn(begin)) {
+            if let Err(error) = offer(thread.spare, || builder.spawn(begin)) {
                 panic!("cannot start a thread for a node: {error}");
             }
         });

@@ -13,7 +13,6 @@ use super::snapshot::{Snapshot, Storage};
 use crate::guard::ForkPurpose;
 use crate::linux::fork::{self, processor_time, processor_time_of_children, progress};
 use crate::linux::interpose::trap;
-use crate::linux::linked::spare;
 use crate::linux::syscall::page_size;
 
 /// The CPU time after which a fork is no longer reused. It is pinned to a CPU, which may have become a bad choice.
@@ -41,9 +40,9 @@ pub(super) fn serve(
     match purpose {
         ForkPurpose::General => fork::prepare(),
         ForkPurpose::Trials => fork::prepare_trials(),
-        ForkPurpose::Threads => {
+        ForkPurpose::Threads(prepare_threads) => {
             fork::prepare();
-            spare::prepare();
+            prepare_threads();
         }
     }
     // SAFETY: this function never returns, so the page stays.

@@ -3,7 +3,7 @@
 use std::mem::zeroed;
 use std::ptr::{null, null_mut};
 
-use crate::linux::linked::faults::FAULTS;
+use crate::linux::fork::FAULTS;
 
 pub(super) struct ProcessSettings {
     /// The actions for [`FAULTS`]. Each run passes some faults on to the handlers that it has found.

@@ -13,7 +13,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures::FutureExt;
 
 use crate::guard;
-use crate::linux::fork::executable::{Function, functions_with, variables};
+use crate::linux::fork::executable::{Function, runtime_functions, variables};
+use crate::linux::linked::LINKED;
 use crate::linux::linked::arch::detour;
 
 /// A hooked function.
@@ -62,9 +63,6 @@ impl Site {
     }
 }
 
-/// Parts of the symbols of the sites, and of the functions for backtraces, in both manglings of Rust.
-const SYMBOL_PARTS: [&[u8]; 4] = [b"TaskIdGuard", b"batch_semaphore", b"_slow", b"9backtrace"];
-
 /// The number of threads that panic. While it is zero, std does not call the function of [`Site::StdLock`].
 const PANIC_COUNT: &str = "std::panicking::panic_count::GLOBAL_PANIC_COUNT";
 
@@ -79,7 +77,7 @@ pub(in crate::linux::linked) struct Patch {
 }
 
 #[derive(Default)]
-struct Hooks {
+pub(in crate::linux::linked) struct Hooks {
     patches: Vec<Patch>,
     /// The address of [`PANIC_COUNT`].
     panic_count: Option<usize>,
@@ -89,14 +87,15 @@ struct Hooks {
     problem: Option<String>,
 }
 
+/// Returns the hooks that the first process with parallel tasks has found. A later one would see patched code.
 fn hooks() -> &'static Hooks {
-    static HOOKS: OnceLock<Hooks> = OnceLock::new();
-    HOOKS.get_or_init(|| guard::unguarded(find))
+    LINKED.hooks.get_or_init(prepare)
 }
 
-/// Reads the symbols before the first fork, so that a seed does not pay for it.
-pub(crate) fn prepare() {
-    hooks();
+/// Finds the hooks. A server whose forks are reused must do so before any of them has patched its code.
+pub(in crate::linux::linked) fn prepare() -> &'static Hooks {
+    static HOOKS: OnceLock<&Hooks> = OnceLock::new();
+    HOOKS.get_or_init(|| Box::leak(Box::new(guard::unguarded(find))))
 }
 
 fn find() -> Hooks {
@@ -106,7 +105,7 @@ fn find() -> Hooks {
     }
     // This keeps tokio's locks in a program that has none, so that a missing symbol always means missing points.
     black_box::<fn(&tokio::sync::Mutex<()>)>(|lock| drop(lock.lock().now_or_never()));
-    let Ok(functions) = functions_with(&SYMBOL_PARTS) else {
+    let Some(functions) = runtime_functions() else {
         return problem("this program has no symbols; build it without `strip`");
     };
     let is_count =
@@ -116,7 +115,7 @@ fn find() -> Hooks {
     let mut missing = Vec::new();
     for site in Site::ALL {
         let is_reached = site != Site::StdLock || panic_count.is_some();
-        match patches(site, &functions).filter(|_| is_reached) {
+        match patches(site, functions).filter(|_| is_reached) {
             Some(patches) => hooks.patches.extend(patches),
             None => missing.extend(site.points()),
         }
@@ -127,8 +126,8 @@ fn find() -> Hooks {
             missing.join(", ")
         ));
     }
-    let captures = |it: &Function| it.path.starts_with("std::") && it.path.contains("::backtrace::");
-    hooks.backtraces = functions.into_iter().filter(captures).map(|it| it.code).collect();
+    let captures = |it: &&Function| it.path.starts_with("std::") && it.path.contains("::backtrace::");
+    hooks.backtraces = functions.iter().filter(captures).map(|it| it.code.clone()).collect();
     hooks
 }
 

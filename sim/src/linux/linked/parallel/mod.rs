@@ -12,8 +12,7 @@ use std::sync::Arc;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::hooks::Site;
-pub(crate) use self::hooks::prepare;
-pub(super) use self::hooks::{Hook, Patch};
+pub(super) use self::hooks::{Hook, Hooks, Patch, prepare};
 use super::points;
 use super::thread::{self, Thread};
 use crate::engine::with_world;
@@ -149,7 +148,7 @@ fn pass_point_in_tokio(thread: &'static Thread) {
 
 /// Passes a point after the running thread has woken another.
 ///
-/// The points of std's locks lie within the critical section. So a thread that has switched there gives way when it wakes
+/// The points of std's locks lie within the critical section. So a thread that has switched there yields when it wakes
 /// a waiter, which then gets in between this acquisition and the next.
 pub(super) fn after_wake_up() {
     let Some(thread) = hooked_thread() else { return };
