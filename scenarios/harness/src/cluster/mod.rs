@@ -6,8 +6,13 @@
 //!
 //! A story file runs the same phases, with the same operations and faults. The [crate's page](crate) has an example.
 
+// The API reference lists methods in the order of their modules, so the settings come first.
+mod settings;
+
+mod administration;
 mod caller;
 mod client;
+mod embedded;
 pub(crate) mod engine;
 mod invariant;
 mod library;
@@ -425,9 +430,3 @@ impl Cluster {
         run::run(self, workload, functions).await;
     }
 }
-
-// The API reference lists methods in the order of the source, so these modules follow the most needed ones above.
-mod settings;
-
-mod administration;
-mod embedded;
