@@ -48,7 +48,7 @@ impl Coordinator {
         if reported_by_one.is_empty() {
             return false;
         }
-        self.reduces.update(locate.reduce, |state| _ = state.avoid.insert(address));
+        self.reduces.update(locate.reduce, |state| state.avoid.push(address));
         let has_failed = |worker: &Worker| {
             self.reduces.get(locate.reduce).is_some_and(|state| state.avoid.contains(&worker.address))
         };
@@ -101,7 +101,7 @@ impl Coordinator {
     ) {
         let Some(address) = self.workers.get(&mapper).map(|worker| worker.address.clone()) else { return };
         for map in maps {
-            self.maps.update(*map, |state| _ = state.avoid.insert(address.clone()));
+            self.maps.update(*map, |state| state.avoid.push(address.clone()));
         }
         self.record(LogRecord::Buried { worker: mapper, at_work: false }, time, persist);
     }

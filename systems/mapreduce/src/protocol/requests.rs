@@ -12,9 +12,8 @@ use crate::message::{
     Pong, Task, WorkerId,
 };
 
-/// A task that has run this many times the mean duration is backed up even by a worker that should avoid it. What kept
-/// that worker from the task may have passed, and the only other worker may be a straggler.
-const OVERDUE: u32 = 10;
+/// A worker counts as a straggler once its task has taken this many times the mean duration.
+const STRAGGLING: u32 = 10;
 
 impl Coordinator {
     pub(super) fn record(&mut self, record: LogRecord, time: Duration, persist: &mut Vec<LogRecord>) {
@@ -94,15 +93,12 @@ impl Coordinator {
         let worker = self.workers.get(&id)?;
         let backups = self.policy.backups.filter(|_| !self.bugs.has(Bug::NoBackups))?;
         let table = if self.maps.is_complete() { &self.reduces } else { &self.maps };
-        let mean = table.mean()?;
-        let limit = backups.least.max(mean * backups.percent_of_mean / 100);
+        let limit = backups.least.max(table.mean()? * backups.percent_of_mean / 100);
         let mut slow = table.without_backup_since(time.checked_sub(limit)?);
-        let may_back_up = |state: &TaskState| {
-            let is_overdue = state.running.iter().all(|running| running.since + mean * OVERDUE <= time);
-            let has_task = state.running.iter().any(|running| running.worker == id);
-            !has_task && (is_overdue || self.may_execute(worker, state))
+        let has_task = |task: u32| {
+            table.get(task).is_some_and(|state| state.running.iter().any(|running| running.worker == id))
         };
-        let slow = slow.find(|task| table.get(*task).is_some_and(may_back_up))?;
+        let slow = slow.find(|task| !has_task(*task) && self.may_get(worker, table, *task))?;
         Some(if self.maps.is_complete() { Task::Reduce(slow) } else { Task::Map(slow) })
     }
 
@@ -120,9 +116,25 @@ impl Coordinator {
     }
 
     /// Returns whether a worker may get a task: not if it should avoid the task and another worker need not.
+    /// A straggler is no such alternative: what kept the first worker from the task may have passed long before it is free.
     fn may_execute(&self, worker: &Worker, state: &TaskState) -> bool {
         let avoids = |worker: &Worker| state.avoid.contains(&worker.address);
-        !avoids(worker) || self.workers.values().all(avoids)
+        !avoids(worker) || self.workers.values().all(|other| avoids(other) || self.is_straggler(other, state))
+    }
+
+    /// The limit doubles with each failure of the `avoided` task. Two workers that cannot reach each other would otherwise
+    /// keep retrying their own tasks, and never try each other's.
+    fn is_straggler(&self, worker: &Worker, avoided: &TaskState) -> bool {
+        let (Some(backups), Some((task, attempt))) = (self.policy.backups, worker.current) else {
+            return false;
+        };
+        let mean = self.maps.mean().max(self.reduces.mean()).unwrap_or_default();
+        let first_limit = (mean * STRAGGLING).max(backups.least).max(self.policy.ping_every);
+        let limit =
+            first_limit.saturating_mul(2u32.saturating_pow(avoided.avoid.len().saturating_sub(1) as u32));
+        let mut attempts = self.state(task).into_iter().flat_map(|state| &state.running);
+        attempts
+            .any(|running| running.attempt == attempt && worker.heard.saturating_sub(running.since) > limit)
     }
 
     fn assignment(&self, task: Task, attempt: Attempt) -> Assignment {

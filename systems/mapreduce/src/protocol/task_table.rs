@@ -35,7 +35,7 @@ pub(super) struct TaskState {
     pub(super) culprits: Vec<Culprit>,
     /// Addresses of workers that should not get the task: for a map task, because its output could not be
     /// fetched from them; for a reduce task, because they could not fetch its input.
-    pub(super) avoid: BTreeSet<String>,
+    pub(super) avoid: Vec<String>,
 }
 
 impl TaskState {

@@ -334,21 +334,22 @@ fn a_worker_that_avoids_the_slowest_task_backs_up_the_next() {
     let (slowest, next) = (cluster.ask(2, ALICE).unwrap(), cluster.ask(3, BOB).unwrap());
     let third = cluster.ask(3, CAROL).unwrap();
     cluster.done(4, CAROL, third);
-    cluster.coordinator.reduces.update(0, |one| _ = one.avoid.insert("carol".into()));
+    cluster.coordinator.reduces.update(0, |one| one.avoid.push("carol".into()));
     assert_eq!((slowest.0, next.0), (Task::Reduce(0), Task::Reduce(1)));
     assert_eq!(cluster.ask(9, CAROL).unwrap().0, Task::Reduce(1));
 }
 
 #[test]
-fn a_worker_that_avoids_a_task_backs_it_up_once_it_is_overdue() {
-    let backups = Some(Backups { least: Duration::ZERO, percent_of_mean: 100 });
-    let policy = Policy { backups, dead_after: Duration::from_secs(60), ..Policy::default() };
-    let mut cluster = Cluster::at(job(2, 2), policy, Bugs::NONE);
+fn a_worker_gets_a_task_that_it_avoids_if_the_only_other_worker_straggles() {
+    let mut cluster = Cluster::new(Policy { dead_after: Duration::from_secs(60), ..Policy::default() });
     cluster.complete_maps();
-    let (straggling, other) = (cluster.ask(2, ALICE).unwrap(), cluster.ask(2, BOB).unwrap());
-    cluster.done(3, BOB, other);
+    let straggling = cluster.ask(2, ALICE).unwrap();
     let address = cluster.coordinator.workers[&BOB].address.clone();
-    cluster.coordinator.reduces.update(0, |one| _ = one.avoid.insert(address));
-    assert_eq!(cluster.ask(11, BOB), None);
-    assert_eq!(cluster.ask(12, BOB).unwrap().0, straggling.0);
+    // After two failures the limit is twice that of the backups.
+    cluster.coordinator.reduces.update(1, |one| one.avoid = vec![address; 2]);
+    let mut ask_at = |seconds| {
+        cluster.step(seconds, Command::Ping(Ping { worker: ALICE, running: Some(straggling) }));
+        cluster.ask(seconds, BOB).map(|(task, _)| task)
+    };
+    assert_eq!([ask_at(22), ask_at(23)], [None, Some(Task::Reduce(1))]);
 }
