@@ -4,6 +4,7 @@
 
 use std::process::Command;
 use std::sync::Arc;
+use std::time::Duration;
 
 use stormglass::{Stage, story};
 use tokio::runtime::Builder;
@@ -61,6 +62,34 @@ async fn a_runtime_with_several_workers_needs_no_setting(stage: Stage) {
 #[story(edition = 2, seeds = 10, from = 1)]
 async fn earlier_editions_leave_such_a_runtime_alone(stage: Stage) {
     in_own_runtime(stage).await;
+}
+
+#[story(edition = 3, workers = 2, seeds = 10, from = 1)]
+async fn a_client_gets_the_lock_that_a_crashed_server_held(stage: Stage) {
+    const PAUSE: Duration = Duration::from_micros(500);
+    let (world, count) = (stage.world(), Arc::new(std::sync::Mutex::new(0)));
+    let shared = count.clone();
+    let server = world.process("server", move || {
+        let count = shared.clone();
+        async move {
+            for _ in 0..1000 {
+                *count.lock().unwrap() += 1;
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    });
+    let client = world.process("client", move || {
+        for _ in 0..200 {
+            drop(count.lock().unwrap());
+            std::thread::sleep(PAUSE);
+        }
+    });
+    for _ in 0..20 {
+        stormglass::sim::time::sleep(10 * PAUSE).await;
+        world.crash(server);
+        world.restart(server);
+    }
+    assert!(world.wait(client).await.is_success());
 }
 
 fn fuzz(before: &[&str], story: &str, options: &[&str]) -> Ran {

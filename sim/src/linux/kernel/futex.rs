@@ -68,6 +68,14 @@ impl Futexes {
         woken as i64
     }
 
+    /// Wakes every thread. Linux may do that at any time, so each checks its word again.
+    pub(crate) fn wake_all(&self) {
+        for sleeper in self.sleepers.take() {
+            sleeper.waker.wake_by_ref();
+            self.woken.borrow_mut().push(sleeper);
+        }
+    }
+
     /// Moves at most `count` threads behind those that wait at another word, and returns their number.
     fn requeue(&self, from: Key, to: Key, count: usize) -> i64 {
         let moved = Vec::from_iter(std::iter::from_fn(|| self.take(|it| it.key == from)).take(count));

@@ -79,7 +79,10 @@ impl Running {
 
     /// Closes the files of a process that has ended or crashed.
     pub(super) fn release(&self) {
-        points::run_on(|thread| std::ptr::eq(&*thread.running, self));
+        // A preempted thread may release a lock that it shares with the test, but never gets to wake those who wait for it.
+        if points::run_on(|thread| std::ptr::eq(&*thread.running, self)) {
+            guard::unguarded(|| LINKED.kernel.futexes.wake_all());
+        }
         LINKED.parked.forget(self);
         if let Some(mapped) = self.blocks.take_total() {
             let threads = LINKED.threads.borrow();
