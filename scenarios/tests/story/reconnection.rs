@@ -68,6 +68,7 @@ async fn subscriber(stage: Stage) {
             sleep(200 * MILLISECOND).await;
         }
     });
+    stage.runs_indefinitely(client);
     let is_subscribed = || subscribed.lock().unwrap().len() == TOPICS.len();
     stage.converges(10 * SECOND, "the client subscribes", is_subscribed, String::new).await;
     stage.storm(Weather::lasting(10 * SECOND, 10 * SECOND).with(Kind::Resets), &[server], &[client]).await;
@@ -81,8 +82,8 @@ fn many_seeds_reset_a_connection_that_replaces_a_broken_one() {
     let folder = tempfile::tempdir().unwrap();
     let line =
         "stormglass fuzz story/reconnection/subscriber --bug forgets-topics --from 0 --seeds 100 --json -";
-    let ran = run(folder.path(), &Vec::from_iter(line.split(' '))).has(1, &[]);
+    let ran = run(folder.path(), &Vec::from_iter(line.split(' '))).has(2, &[]);
     let report: Value = serde_json::from_str(&ran.stdout).unwrap();
     let failed = report["stories"][0]["liveness_violated"].as_u64().unwrap();
-    assert!(failed >= 15, "only {failed} of 100 seeds fail");
+    assert!(failed >= 30, "only {failed} of 100 seeds fail");
 }

@@ -44,11 +44,7 @@ impl Cluster {
     }
 
     /// Does the same as [`start`](Cluster::start), and checks the history of all clients at the end.
-    pub(super) fn with_rooms(
-        stage: &Stage,
-        plan: Plan,
-        room: impl Fn(ServerId) -> usize + 'static,
-    ) -> Cluster {
+    pub(super) fn with_rooms(stage: &Stage, plan: Plan, room: impl Fn(ServerId) -> usize + 'static) -> Self {
         let cluster = Cluster::start(stage, plan, room);
         kit::check_history(stage, &cluster.probe, spec::linearizable);
         cluster

@@ -13,7 +13,7 @@ use stormglass_sim::task::spawn;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::background::millis;
-use super::cluster::{Plan, RaftCluster, Server};
+use super::cluster::{Plan, RaftCluster};
 
 const RECOVERY: Duration = Duration::from_secs(20);
 
@@ -76,7 +76,7 @@ impl RaftCluster {
     /// Asks all servers to hand over their leadership to this one, without waiting for the outcome.
     pub(super) fn request_transfer(&self, to: usize) {
         let to = self.servers[to].id;
-        for Server { queue, .. } in self.servers.iter().cloned() {
+        for queue in self.servers.iter().map(|server| server.queue.clone()) {
             drop(spawn(async move { queue.transfer(Some(to)).await }));
         }
     }

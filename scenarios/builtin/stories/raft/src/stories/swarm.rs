@@ -89,7 +89,10 @@ pub fn cluster_test(servers: &RaftCluster, weather: Weather) -> Cluster {
     // The servers may refuse any of these requests, so only the observer judges their effects.
     let action = |act: fn(&RaftCluster, usize)| {
         let servers = servers.clone();
-        async move |server| Ok(act(&servers, server as usize - 1))
+        async move |server| {
+            act(&servers, server as usize - 1);
+            Ok(())
+        }
     };
     let cluster = stage.cluster().servers("s", servers.nodes()).weather(weather).keep_sessions();
     let cluster = cluster.action("snapshot", action(RaftCluster::request_snapshot));

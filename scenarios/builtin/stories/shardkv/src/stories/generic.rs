@@ -171,7 +171,8 @@ impl generic::Clerk for Client {
             }
             other => unreachable!("the store has no {other:?}"),
         };
-        written.map_err(|error| if error == WriteError::NotDone { OpError::Refused } else { error.into() })
+        written
+            .map_err(|error| if error == WriteError::NotDone { OpError::Refused } else { OpError::Unknown })
     }
 
     async fn call_versioned(&mut self, op: Input) -> Result<Output, OpError> {
@@ -185,7 +186,7 @@ impl generic::Clerk for Client {
                 Ok(()) => Ok(Output::Ok),
                 Err(PutError::Version) => Ok(Output::Version),
                 Err(PutError::NoKey) => Ok(Output::NoKey),
-                Err(other) => Err(other.into()),
+                Err(_) => Err(OpError::Unknown),
             },
         }
     }

@@ -1,6 +1,7 @@
 //! The main story of the sharded store, a cluster test in which shards move. Groups either follow a replicated
 //! controller, or are told by controllers that compete. The observer checks the store's invariants after every step.
 
+use futures::FutureExt;
 use futures::future::join_all;
 use stormglass_base::retry::Retry;
 use stormglass_harness::cluster::Cluster as ClusterTest;
@@ -71,8 +72,7 @@ fn draw_plan(stage: &Stage, controllers_compete: bool) -> Plan {
     plan.limits.clerks = stage.setting("clerks per shard", [32, 32, 1]);
     plan.limits.part = stage.setting("bytes per part", [4096, 64]);
     let lease = LeaseConfig { duration: millis(300), drift_ppm: 210_000 };
-    plan.lease =
-        controllers_compete.then(|| stage.setting("lease", [false, true]).then_some(lease)).flatten();
+    plan.lease = (controllers_compete && stage.setting("lease", [false, true])).then_some(lease);
     // Raft's own leases would not survive the clocks that test those of the controllers.
     let fastest = if plan.lease.is_some() { ReadProof::Quorum } else { ReadProof::Lease };
     plan.reads = stage.setting("reads", [None, Some(ReadProof::Quorum), Some(fastest)]);
@@ -109,7 +109,7 @@ fn compete(cluster: ClusterTest, servers: &Cluster) -> ClusterTest {
     let start = |name, servers: Cluster| world.node(name, move || recover(servers.clone()));
     let nodes = ["boss1", "boss2", "boss3"].map(|name| start(name, servers.clone()));
     let cluster = cluster.servers("boss", nodes).idle("boss").servers("store", servers.store);
-    let cluster = cluster.setup(async move |_| Ok(first.controller().init(&first.first()).await));
+    let cluster = cluster.setup(async move |_| first.controller().init(&first.first()).map(Ok).await);
     cluster.action("reconfigure", async move |_| {
         join_all(nodes.iter().map(|node| world.spawn_on(*node, servers.clone().control()))).await;
         Ok(())
