@@ -1,6 +1,10 @@
 //! Tests the setting `workers`. `sim/tests/tokio_versions` has more races.
 #![cfg(all(target_arch = "x86_64", target_env = "gnu"))]
-#![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "code that does not know the simulator"
+)]
 
 use std::process::Command;
 use std::sync::Arc;

@@ -1,4 +1,9 @@
 //! Tests that the default faults interrupt a client while it recovers from a broken connection.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "code that does not know the simulator"
+)]
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
