@@ -69,7 +69,10 @@ impl RaftCluster {
     /// Observes the members for a few heartbeat intervals. The error says what they did besides heartbeats.
     async fn observe_rest(&self) -> Result<(), String> {
         let configuration = || self.leader(&self.all()).and_then(|at| Some(self.status(at)?.configuration));
-        let Some(members) = configuration() else { return Err("no server leads".to_owned()) };
+        let Some(members) = configuration() else {
+            sleep(self.heartbeat).await;
+            return Err("no server leads".to_owned());
+        };
         let members: BTreeSet<u64> = members.voters.union(&members.learners).copied().collect();
         let members: Vec<usize> =
             self.all().into_iter().filter(|&at| members.contains(&self.servers[at].id)).collect();

@@ -174,7 +174,7 @@ impl Cluster {
     pub(super) fn inherit(&self) {
         self.script("heir", |client| async move {
             let heir = Operator::new(client);
-            let current = heir.complete_posted().await;
+            let current = heir.complete_posted(async {}).await;
             heir.client.cluster.check_garbage(&current);
         });
     }
@@ -214,11 +214,11 @@ impl Operator {
         _ = self.client.perform("recovery", self.controller.recover()).await;
     }
 
-    /// Recovers, and returns the current configuration. Messages of a dead controller may still arrive, so only a
+    /// Recovers beside `meanwhile`, and returns the current configuration. Messages of a dead controller may still arrive, so only a
     /// configuration that was posted before must be carried out.
-    pub(super) async fn complete_posted(&self) -> Config {
+    pub(super) async fn complete_posted(&self, meanwhile: impl Future) -> Config {
         let posted = self.controller.posted().await.unwrap_or_default();
-        self.recover().await;
+        futures::future::join(self.recover(), meanwhile).await;
         let current = self.query().await;
         self.client.stage().claim(current.num >= posted.num, "what was posted is carried out", || {
             format!("configuration {} is current, {} was posted", current.num, posted.num)

@@ -176,7 +176,7 @@ async fn die(stage: Stage) {
             sleep(about(draw, millis(150))).await;
             cluster.world.crash(node);
         }
-        successor.complete_posted().await;
+        successor.complete_posted(async {}).await;
         let keys = successor.client.keys();
         successor.client.read_all(&keys).await;
     });

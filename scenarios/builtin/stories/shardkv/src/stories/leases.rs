@@ -231,7 +231,7 @@ async fn leases_of_the_dead(stage: Stage) {
             cluster.world.crash(node);
             // Messages of the dead controller may still arrive.
             sleep(millis(20)).await;
-            join(successor.complete_posted(), succeeds(&cluster)).await;
+            successor.complete_posted(succeeds(&cluster)).await;
         }
         let keys = successor.client.keys();
         successor.client.read_all(&keys).await;
