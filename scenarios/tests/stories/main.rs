@@ -134,7 +134,7 @@ fn work_completes_during_most_storms() {
 /// Each of these bugs has a directed story, and needs something that a main story must draw: a single voter, two
 /// attempts with different outputs, or controllers that compete.
 #[test]
-fn main_stories_find_bugs_that_they_were_not_written_for() {
+fn main_stories_find_bugs_that_need_drawn_settings() {
     for (system, bug) in [
         ("raft", "counts-unsynced-self"),
         ("mapreduce", "temporary-name-without-attempt"),

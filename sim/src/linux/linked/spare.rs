@@ -1,8 +1,8 @@
 //! Spare threads, which a fork server starts for the processes of all its forks.
 //!
-//! The code of a process's thread runs on the kernel thread of its world anyway, so from libc it needs only a stack and
-//! thread-local variables. A spare thread has both, and its kernel thread stays asleep in the server. A run that uses only
-//! these threads therefore starts and ends none, and restoring the memory of its fork makes them all new again.
+//! All simulated threads of a world take turns on one OS thread, so each needs only its own stack and thread-local storage.
+//! It borrows these from a spare thread, whose OS thread sleeps in the fork server. A run then creates no OS threads, so its
+//! fork can be reused: restoring the fork's memory resets every spare thread.
 
 use std::cell::Cell;
 use std::ffi::{c_int, c_void};
@@ -59,7 +59,7 @@ pub(super) fn reserved_bytes() -> u64 {
     spares().map(|spare| spare.stack_size as u64).sum()
 }
 
-/// Starts the spare threads of a fork server, as far as the platform and the limits of the host allow.
+/// Starts the spare threads of a fork server, or fewer if the platform or a resource limit prevents it.
 pub(super) fn prepare() {
     // This relies on glibc, which leaves a thread with a stack of the program's alone in a fork. Only x86-64 is tested.
     if cfg!(not(all(target_env = "gnu", target_arch = "x86_64"))) || !Turn::new().switches() {

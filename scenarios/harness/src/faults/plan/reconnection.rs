@@ -24,7 +24,7 @@ const AFTER_PARTITION: u64 = 70;
 /// The message of the new connection at which the second reset strikes. Repeating a number makes it more likely.
 const MESSAGES: [u32; 7] = [1, 1, 2, 2, 3, 4, 6];
 
-/// The longest time between two of these messages.
+/// How long the planner waits for the client's next message before it gives up the second reset.
 const MESSAGE_TIMEOUT: Duration = Duration::from_millis(200);
 
 struct ReconnectionPlanner {

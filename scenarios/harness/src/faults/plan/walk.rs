@@ -155,7 +155,7 @@ pub(super) fn hold_thread(weather: &Weather, view: &StormView<'_>, rng: &mut Sma
     vec![PlanStep::Begin(Fault { label: Some(HOLD), ..fault }), PlanStep::Sleep(lasts), PlanStep::End(HOLD)]
 }
 
-/// Draws the kinds of brief faults of a walk: three, and perhaps a disk error besides.
+/// Draws three kinds of brief faults for a walk. In edition 3, a cluster also gets a disk error if none was drawn.
 fn draw_brief_faults(inputs: &PlanInputs<'_>, servers: &[NodeId], rng: &mut SmallRng) -> Vec<Kind> {
     let (weather, mut kinds) = (&inputs.weather, BRIEF_FAULTS.to_vec());
     // A reset does nothing to servers without TCP.

@@ -1,4 +1,4 @@
-//! Events in the life of a job that are no faults of the harness: the next job, changed inputs, a reported death.
+//! Disturbances that the harness cannot inject: starting the next job, changing an input, and reporting a worker's death.
 
 use std::time::Duration;
 

@@ -43,13 +43,13 @@ enum Operations {
     Versions,
 }
 
-/// Draws the time after which the client library gives up an operation. If there is one, the faults must not include
-/// `links`: the library could not know whether a copy of its request is still on its way.
+/// Draws the client library's timeout for an operation, if any. A test with a timeout must not have the fault `links`: the
+/// library may report a request as not executed while a duplicate of it is still in flight.
 pub fn client_timeout(stage: &Stage) -> Option<Duration> {
     stage.setting("client timeout", [None, None, Some(Duration::from_millis(700))])
 }
 
-/// Returns the default faults, as far as the [`client_timeout`] allows them.
+/// Returns the default faults, without `links` if this run has a [`client_timeout`].
 pub fn default_weather(stage: &Stage) -> Weather {
     client_timeout(stage).map_or(Weather::default(), |_| Weather::default().without(Kind::Links))
 }

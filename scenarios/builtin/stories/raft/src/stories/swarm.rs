@@ -86,7 +86,7 @@ pub fn cluster_test(servers: &RaftCluster, weather: Weather) -> Cluster {
     if focus(stage) != Focus::Progress {
         weather = weather.running_clocks();
     }
-    // The servers may refuse any of these requests, so only the observer judges their effects.
+    // The servers may refuse any of these requests, so the actions always succeed and the invariants check their effects.
     let action = |act: fn(&RaftCluster, usize)| {
         let servers = servers.clone();
         async move |server| {

@@ -158,7 +158,7 @@ impl Cluster {
         }
     }
 
-    /// Runs a controller that tries two random changes.
+    /// Runs a controller that twice completes any unfinished change of the configuration, and then tries a random one.
     pub(super) async fn control(self) {
         let controller = self.controller();
         for _ in 0..2 {
