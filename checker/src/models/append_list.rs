@@ -1,6 +1,6 @@
 //! Lists by name that only grow: Jepsen's `list-append` with one operation at a time. A list starts empty.
 
-use super::{Chain, Text, shown, shown_list};
+use super::{Chain, Text, shown, shown_key, shown_list};
 use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
@@ -107,18 +107,18 @@ impl Model for AppendList {
     fn describe(&self, input: &Input, output: Option<&Output>) -> Phrase {
         match (input, output) {
             (Input::Append { key, value }, _) => {
-                let rest = format!("{} += {}", shown(Some(key)), shown(Some(value)));
+                let rest = format!("{} += {}", shown_key(key), shown(Some(value)));
                 Phrase { verb: "append", past: "appended", rest }
             }
             (Input::Read { key }, Some(Output::Elements(seen))) => {
-                let rest = format!("{} = {}", shown(Some(key)), shown_list(seen));
+                let rest = format!("{} = {}", shown_key(key), shown_list(seen));
                 Phrase { verb: "read", past: "read", rest }
             }
-            (Input::Read { key }, _) => Phrase { verb: "read", past: "read", rest: shown(Some(key)) },
+            (Input::Read { key }, _) => Phrase { verb: "read", past: "read", rest: shown_key(key) },
         }
     }
 
     fn show(&self, key: Option<&str>, state: &Self::State) -> String {
-        format!("{} = {}", shown(key.or(Some("list"))), shown_list(&state.to_vec()))
+        format!("{} = {}", shown_key(key.unwrap_or("list")), shown_list(&state.to_vec()))
     }
 }

@@ -1,7 +1,7 @@
 //! Registers with compare-and-set, by name. A register starts as `null`. A compare-and-set that finds another
 //! value than the expected one fails and changes nothing.
 
-use super::{Text, shown};
+use super::{Text, shown, shown_key};
 use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
@@ -137,7 +137,7 @@ impl Model for CasRegister {
     fn describe(&self, input: &Input, output: Option<&Output>) -> Phrase {
         match input {
             Input::Write { register, value } => {
-                let rest = format!("{} = {}", shown(Some(register)), shown(Some(value)));
+                let rest = format!("{} = {}", shown_key(register), shown(Some(value)));
                 Phrase { verb: "write", past: "wrote", rest }
             }
             Input::Read { register } => {
@@ -145,7 +145,7 @@ impl Model for CasRegister {
                     Some(Output::Value(value)) => format!(" = {}", shown(value.as_ref())),
                     _ => String::new(),
                 };
-                Phrase { verb: "read", past: "read", rest: format!("{}{seen}", shown(Some(register))) }
+                Phrase { verb: "read", past: "read", rest: format!("{}{seen}", shown_key(register)) }
             }
             Input::Cas { register, from, value } => {
                 let register = shown(Some(register));
@@ -161,7 +161,7 @@ impl Model for CasRegister {
     }
 
     fn show(&self, key: Option<&str>, state: &Self::State) -> String {
-        format!("{} = {}", shown(key.or(Some("register"))), shown(state.as_ref()))
+        format!("{} = {}", shown_key(key.unwrap_or("register")), shown(state.as_ref()))
     }
 }
 

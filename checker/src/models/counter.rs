@@ -1,6 +1,6 @@
 //! Counters by name. A counter starts at 0; an increment may be negative.
 
-use super::{Text, shown};
+use super::{Text, shown_key};
 use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 
@@ -99,19 +99,17 @@ impl Model for Counter {
 
     fn describe(&self, input: &Input, output: Option<&Output>) -> Phrase {
         match (input, output) {
-            (Input::Inc { key, by }, _) => Phrase {
-                verb: "increment",
-                past: "incremented",
-                rest: format!("{} by {by}", shown(Some(key))),
-            },
-            (Input::Read { key }, Some(Output::Value(seen))) => {
-                Phrase { verb: "read", past: "read", rest: format!("{} = {seen}", shown(Some(key))) }
+            (Input::Inc { key, by }, _) => {
+                Phrase { verb: "increment", past: "incremented", rest: format!("{} by {by}", shown_key(key)) }
             }
-            (Input::Read { key }, _) => Phrase { verb: "read", past: "read", rest: shown(Some(key)) },
+            (Input::Read { key }, Some(Output::Value(seen))) => {
+                Phrase { verb: "read", past: "read", rest: format!("{} = {seen}", shown_key(key)) }
+            }
+            (Input::Read { key }, _) => Phrase { verb: "read", past: "read", rest: shown_key(key) },
         }
     }
 
     fn show(&self, key: Option<&str>, state: &Self::State) -> String {
-        format!("{} = {state}", shown(key.or(Some("counter"))))
+        format!("{} = {state}", shown_key(key.unwrap_or("counter")))
     }
 }

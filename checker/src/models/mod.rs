@@ -39,6 +39,12 @@ pub(crate) fn shown<T: AsRef<str> + ?Sized>(value: Option<&T>) -> String {
     if plain { value.to_string() } else { format!("{value:?}") }
 }
 
+/// Formats a key next to its value. A number gets the word `key`, since `read 0 = 1` would not say which is which.
+fn shown_key(key: &str) -> String {
+    let is_number = key.parse::<i128>().is_ok();
+    format!("{}{}", if is_number { "key " } else { "" }, shown(Some(key)))
+}
+
 /// The length of the longest text that is shown in full.
 pub(crate) const MAX_CHARACTERS: usize = 32;
 

@@ -1,6 +1,6 @@
 //! Registers with reads and writes, by name. A register starts as `null`.
 
-use super::{Text, shown};
+use super::{Text, shown, shown_key};
 use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
@@ -108,7 +108,7 @@ impl Model for Register {
     fn describe(&self, input: &Input, output: Option<&Output>) -> Phrase {
         match input {
             Input::Write { register, value } => {
-                let rest = format!("{} = {}", shown(Some(register)), shown(Some(value)));
+                let rest = format!("{} = {}", shown_key(register), shown(Some(value)));
                 Phrase { verb: "write", past: "wrote", rest }
             }
             Input::Read { register } => {
@@ -116,12 +116,12 @@ impl Model for Register {
                     Some(Output::Value(value)) => format!(" = {}", shown(value.as_ref())),
                     _ => String::new(),
                 };
-                Phrase { verb: "read", past: "read", rest: format!("{}{seen}", shown(Some(register))) }
+                Phrase { verb: "read", past: "read", rest: format!("{}{seen}", shown_key(register)) }
             }
         }
     }
 
     fn show(&self, key: Option<&str>, state: &Self::State) -> String {
-        format!("{} = {}", shown(key.or(Some("register"))), shown(state.as_ref()))
+        format!("{} = {}", shown_key(key.unwrap_or("register")), shown(state.as_ref()))
     }
 }

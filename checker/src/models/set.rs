@@ -1,6 +1,6 @@
 //! Sets by name. A set starts empty. Adding a present element or removing an absent one changes nothing.
 
-use super::{Text, shown, shown_list};
+use super::{Text, shown, shown_key, shown_list};
 use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -173,16 +173,16 @@ impl Model for Set {
             }
             Input::Read { key } => {
                 let seen = match output {
-                    Some(Output::Elements(seen)) => format!("{} = {}", shown(Some(key)), shown_list(seen)),
-                    _ => shown(Some(key)),
+                    Some(Output::Elements(seen)) => format!("{} = {}", shown_key(key), shown_list(seen)),
+                    _ => shown_key(key),
                 };
                 return Phrase { verb: "read", past: "read", rest: seen };
             }
         };
-        Phrase { verb, past, rest: format!("{value} in {}", shown(Some(key))) }
+        Phrase { verb, past, rest: format!("{value} in {}", shown_key(key)) }
     }
 
     fn show(&self, key: Option<&str>, state: &Self::State) -> String {
-        format!("{} = {}", shown(key.or(Some("set"))), shown_list(&**state))
+        format!("{} = {}", shown_key(key.unwrap_or("set")), shown_list(&**state))
     }
 }

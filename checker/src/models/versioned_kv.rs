@@ -7,7 +7,7 @@
 //! model, this one also checks the version and the error that a get returns, and it accepts `NoKey` from a
 //! put to a missing key.
 
-use super::{Text, shown};
+use super::{Text, shown, shown_key};
 use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::{Answer, Role};
 
@@ -163,7 +163,7 @@ impl Model for VersionedKv {
     fn describe(&self, input: &Input, output: Option<&Output>) -> Phrase {
         match input {
             Input::Put { key, value, version } => {
-                let rest = format!("{} = {} over version {version}", shown(Some(key)), shown(Some(value)));
+                let rest = format!("{} = {} over version {version}", shown_key(key), shown(Some(value)));
                 let (verb, past, why) = match output {
                     Some(Output::Version) => ("failed put", "failed to put", " (version)"),
                     Some(Output::NoKey) => ("failed put", "failed to put", " (no key)"),
@@ -180,13 +180,13 @@ impl Model for VersionedKv {
                     Some(Output::NoKey) => " = no key".to_owned(),
                     _ => String::new(),
                 };
-                Phrase { verb: "read", past: "read", rest: format!("{}{seen}", shown(Some(key))) }
+                Phrase { verb: "read", past: "read", rest: format!("{}{seen}", shown_key(key)) }
             }
         }
     }
 
     fn show(&self, key: Option<&str>, state: &Self::State) -> String {
-        let key = shown(key.or(Some("value")));
+        let key = shown_key(key.unwrap_or("value"));
         match state {
             Some((value, version)) => format!("{key} = {} at version {version}", shown(Some(value))),
             None => format!("{key} = no key"),

@@ -3,6 +3,7 @@
 use super::kind::Kind;
 use super::report::Malformed;
 use super::run::{Case, Entry, Run};
+use crate::format::edn::Value;
 use crate::sort::Sort;
 use std::collections::BTreeMap;
 
@@ -17,6 +18,11 @@ fn adds<'a>(run: &mut Run<'_>, entries: &[Entry<'a>]) -> Result<Vec<Add<'a>>, Ma
     let adds = entries.iter().filter(|entry| entry.f != "read" && !entry.has_failed());
     run.count("acknowledged", adds.clone().filter(|add| add.is_ok()).count());
     adds.map(|&entry| Ok(Add { entry, by: entry.number(entry.written()?)? })).collect()
+}
+
+/// Returns the result of a read. Many stores answer `nil` for a counter that nobody has added to.
+fn sum_seen(read: Entry<'_>) -> Result<i128, Malformed> {
+    if *read.seen() == Value::Nil { Ok(0) } else { read.number(read.seen()) }
 }
 
 /// The numbers from `least` to `most`.
@@ -88,7 +94,7 @@ pub(super) fn final_reads(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<()
             unknown.iter().for_each(|add| bounds.widen(add.by));
             let sums = subset_sums(unknown.iter().map(|add| add.by));
             for &read in &reads {
-                let seen = read.number(read.seen())?;
+                let seen = sum_seen(read)?;
                 let rest = seen - sum;
                 let is_sum = match &sums {
                     Some(sums) => sums
@@ -132,7 +138,7 @@ fn sum_in_words(sum: i128, unknown: usize) -> String {
 }
 
 fn diverged(run: &mut Run<'_>, first: Entry<'_>, read: Entry<'_>) -> Result<(), Malformed> {
-    let (one, other) = (first.number(first.seen())?, read.number(read.seen())?);
+    let (one, other) = (sum_seen(first)?, sum_seen(read)?);
     if one != other {
         run.found(Kind::Diverged, other.to_string(), |run| {
             Case::new(
@@ -160,7 +166,7 @@ pub(super) fn bounds(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), Mal
     let (widened, settled) = (prefixes(&called, Range::widen), prefixes(&acknowledged, Range::settle));
     for &read in entries.iter().filter(|entry| entry.is_ok_read()) {
         run.count("reads", 1);
-        let seen = read.number(read.seen())?;
+        let seen = sum_seen(read)?;
         let before = acknowledged.partition_point(|add| add.entry.end() < read.call);
         let possible = widened[called.partition_point(|add| add.entry.call <= read.end())];
         let (least, most) = (possible.least + settled[before].least, possible.most + settled[before].most);

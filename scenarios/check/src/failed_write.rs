@@ -1,4 +1,4 @@
-//! Finds out whether an operation that is recorded as failed would explain a violation.
+//! Finds out whether an operation that is recorded as failed, although its error leaves that open, would explain a violation.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::jsonl::OperationOf;
@@ -50,6 +50,17 @@ pub(super) fn hint(
     ))
 }
 
+/// Returns whether an error says that the answer is missing, as a timeout does, and not that the request had no effect.
+fn leaves_outcome_open(error: &str) -> bool {
+    const OPEN: &str = "timeout timedout deadline reset brokenpipe closed disconnect eof interrupted cancel crash lost \
+        noanswer noreply noresponse indeterminate indefinite ambiguous uncertain outcomeunknown unknownoutcome";
+    // The request was never sent, or the server has said that it undid it.
+    const CERTAIN: &str = "refused connecttime lock pool rollback rolledback aborted";
+    let letters = error.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphabetic(), "");
+    let has = |words: &str| words.split(' ').any(|word| letters.contains(word));
+    has(OPEN) && !has(CERTAIN)
+}
+
 /// Returns the latest failure that is needed to explain these replies, when all other replies are forgotten.
 fn explaining<'a>(
     model: &AnyModel,
@@ -64,13 +75,16 @@ fn explaining<'a>(
             && model.key(&operation.input) == key
             && !model.read_only(&operation.input, None)
     };
-    // Refusals are frequent, so one of them would explain most stale reads by chance.
-    let is_suspect = |it: &&Failure| matters(&it.operation) && (!it.is_refusal || replies.len() == 1);
+    // A certain failure would explain many stale reads by chance, and the advice would then hide them.
+    // If the error is not known, a reply must be wrong by itself, as one with a value that nothing else has written.
+    let is_suspect = |it: &&Failure| {
+        matters(&it.operation) && it.error.as_deref().map_or(replies.len() == 1, leaves_outcome_open)
+    };
     let mut suspects: Vec<&Failure> = failures.iter().filter(is_suspect).collect();
     if suspects.is_empty() {
         return None;
     }
-    suspects.order_by_key(|it| (it.is_refusal, std::cmp::Reverse(it.operation.call)));
+    suspects.order_by_key(|it| std::cmp::Reverse(it.operation.call));
     let mut known: Vec<_> = replies.iter().map(|index| history[*index].clone()).collect();
     for (index, operation) in history.iter().enumerate().filter(|(_, operation)| matters(operation)) {
         if known.len() + suspects.len() > MOST {

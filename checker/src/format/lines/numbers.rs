@@ -18,10 +18,9 @@ impl Lines for Counter {
         let key = fields.key()?;
         Ok(match fields.op.as_str() {
             "inc" | "add" => (Input::Inc { key, by: fields.number()? }, fields.done(Output::Done)?),
-            "read" => (
-                Input::Read { key },
-                fields.answer(&["output"], || fields.output_number().map(Output::Value))?,
-            ),
+            "read" => {
+                (Input::Read { key }, fields.answer(&["output"], || fields.output_sum().map(Output::Value))?)
+            }
             _ => return Err(unknown_op(fields, "inc, read")),
         })
     }

@@ -13,7 +13,7 @@ mod traces;
 
 pub use operations::{Input, Output};
 
-use super::{Chain, Rope, Text, shown};
+use super::{Chain, Rope, Text, shown, shown_key};
 use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use traces::Traces;
@@ -170,7 +170,7 @@ impl Model for Kv {
     fn show(&self, key: Option<&str>, state: &Self::State) -> String {
         format!(
             "{} = {}",
-            shown(key.or(Some("value"))),
+            shown_key(key.unwrap_or("value")),
             shown(state.as_ref().map(|state| Text::from(state.to_string())).as_ref())
         )
     }

@@ -1,7 +1,7 @@
 //! Requests to the map and its answers.
 
 use crate::model::Phrase;
-use crate::models::{Text, shown};
+use crate::models::{Text, shown, shown_key};
 
 /// A request to the map.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,7 +104,7 @@ pub(super) fn describe(input: &Input, output: Option<&Output>) -> Phrase {
         Some(Output::Value(value)) => Some(shown(value.as_ref())),
         _ => None,
     };
-    let key = shown(Some(input.key()));
+    let key = shown_key(input.key());
     match input {
         Input::Put { value, .. } => {
             Phrase { verb: "put", past: "put", rest: format!("{key} = {}", shown(Some(value))) }
@@ -122,6 +122,7 @@ pub(super) fn describe(input: &Input, output: Option<&Output>) -> Phrase {
             }
         }
         Input::Cas { from, value, .. } => {
+            let key = shown(Some(input.key()));
             let rest = format!("key {key} from {} to {}", shown(from.as_ref()), shown(Some(value)));
             match output {
                 Some(Output::Swapped(false)) => Phrase { verb: "failed swap", past: "failed to swap", rest },

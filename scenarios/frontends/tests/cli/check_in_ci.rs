@@ -131,6 +131,11 @@ fn a_failed_write_is_named() {
     ] {
         check(&events(f, value, seen), flags).code(1).stdout("line 2 records it as failed, with :timeout");
     }
+    for error in [":connection-refused", ":not-found", "\"connect timed out\"", "[:rollback :lock-timeout]"] {
+        let certain =
+            check(&events("write", "2", "2").replace(":timeout", error), "--model register").code(1);
+        assert!(!certain.out.contains(":info"), "{}", certain.out);
+    }
     let unrelated = check(&events("write", "2", "3"), "--model register").code(1);
     assert!(!unrelated.out.contains("failed"), "{}", unrelated.out);
 }

@@ -12,6 +12,7 @@ use crate::shell::call;
 
 pub(crate) const TESTS: &[Test] = &[
     ("check_of_a_workload_says_what_was_lost", lost),
+    ("check_takes_a_missing_counter_for_zero", missing_counter),
     ("check_of_a_bank_guesses_no_total", bank),
     ("check_names_the_types_of_two_values", types),
     ("check_refuses_arguments_that_do_not_go_with_a_workload", combinations),
@@ -24,6 +25,14 @@ fn events(operations: &[[&str; 3]]) -> String {
         format!("{{:process 0, :type :{kind}, :f :{f}, :value {value}}}\n")
     };
     operations.iter().map(|[f, value, answer]| event("invoke", f, value) + &event("ok", f, answer)).collect()
+}
+
+fn missing_counter() {
+    let [missing, add] = [["read", "nil", "nil"], ["add", "5", "5"]];
+    for flags in ["--workload counter", "--model counter"] {
+        check(&[("h", &events(&[missing, add, ["read", "nil", "5"]]))], flags).code(0);
+        check(&[("h", &events(&[add, missing]))], flags).code(1);
+    }
 }
 
 fn broadcast(last: &str) -> String {
