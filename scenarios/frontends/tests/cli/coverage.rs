@@ -22,6 +22,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("coverage::shards_merge_their_coverage", shards_merge_their_coverage),
     ("coverage::a_killed_campaign_keeps_its_coverage", a_killed_campaign_keeps_its_coverage),
     ("coverage::programs_without_coverage_are_named", programs_without_coverage_are_named),
+    (
+        "coverage::a_program_called_node_and_its_lambda_are_covered",
+        a_program_called_node_and_its_lambda_are_covered,
+    ),
     ("coverage::values_are_dealt_counted_and_pinned", values_are_dealt_counted_and_pinned),
     ("coverage::a_finding_replays_by_value", a_finding_replays_by_value),
     ("coverage::faults_actions_and_assertions_are_listed", faults_actions_and_assertions_are_listed),
@@ -159,6 +163,20 @@ fn programs_without_coverage_are_named() {
         .code(0)
         .stdout("sh (an interpreter)")
         .stdout("server, sleep (stripped");
+}
+
+fn a_program_called_node_and_its_lambda_are_covered() {
+    let Some(folder) = story("[[node]]\nname = 'db'\nrun = ['./node']", "").filter(|_| probes::ARE_SUPPORTED)
+    else {
+        return;
+    };
+    let source =
+        "int main(int count, char **) {\n  auto never = [&] { count++; }; if (count > 9) never();\n}";
+    fs::write(folder.path().join("node.cc"), source).unwrap();
+    finish(Command::new("c++").args(["-g", "-o", "node", "node.cc"]).current_dir(&folder)).code(0);
+    call(folder.path(), "fuzz s.toml --seeds 1 --coverage c.info");
+    let lines = fs::read_to_string(folder.path().join("c.info")).unwrap();
+    assert!(lines.contains("DA:2,1") && lines.contains("FNDA:0,{lambda()}"), "{lines}");
 }
 
 fn values_are_dealt_counted_and_pinned() {

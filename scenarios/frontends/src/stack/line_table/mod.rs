@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use gimli::{Dwarf, DwarfSections, EndianSlice, LittleEndian, SectionId};
-use object::{Object, ObjectSection, ObjectSegment, ReadCache, SectionKind};
+use object::{Object, ObjectSection, ObjectSegment, ObjectSymbol, ReadCache, SectionKind};
 use stormglass_harness::internal::coverage::{LineTable, NoCoverage, Statement};
 use stormglass_harness::internal::os;
 
@@ -53,13 +53,19 @@ struct Rows {
 /// Reads the table of the program with this name, or of a library.
 pub(crate) fn read(file: &File, program: Option<&str>) -> Result<LineTable, NoCoverage> {
     let path = os::shared_path(file).and_then(fs::read_link).unwrap_or_default();
-    if program.is_some_and(sources::is_interpreter)
+    let data = ReadCache::new(file);
+    let elf = Elf::parse(&data).or(Err(NoCoverage::NoLineTables))?;
+    // Servers are often called `node` too. Node.js exports its namespace, or imports it from its library.
+    let is_of_node_js = |name: &[u8]| name.starts_with(b"_ZN4node");
+    let is_namesake = |program: &str| {
+        program.starts_with("node")
+            && !elf.dynamic_symbols().any(|it| it.name_bytes().is_ok_and(is_of_node_js))
+    };
+    if program.is_some_and(|program| sources::is_interpreter(program) && !is_namesake(program))
         || is_runtime_library(&path.file_name().unwrap_or_default().to_string_lossy())
     {
         return Err(NoCoverage::Interpreter);
     }
-    let data = ReadCache::new(file);
-    let elf = Elf::parse(&data).or(Err(NoCoverage::NoLineTables))?;
     let is_unused = |id| matches!(id, SectionId::DebugLoc | SectionId::DebugLocLists);
     let Ok(sections) =
         DwarfSections::load(|id| Ok::<_, Infallible>((!is_unused(id)).then(|| section(&elf, id.name()))));

@@ -177,9 +177,14 @@ impl SourceCoverage {
         let mut text = LCOV_HEADER.to_owned();
         for (path, file) in &self.files {
             _ = writeln!(text, "SF:{}", one_line(path));
-            // Readers end a name at its first comma.
+            // Readers end a name at its first comma. genhtml accepts only of a lambda that its line ran, but it did not.
+            let name_of = |name: &str, coverage: &FunctionCoverage| {
+                let is_within_line = !coverage.ran && file.lines.0.get(&coverage.line) == Some(&true);
+                let is_lambda = name.starts_with("operator()") || is_within_line;
+                format!("{}{}", if is_lambda { "{lambda()}::" } else { "" }, one_line(name).replace(',', ";"))
+            };
             let functions =
-                || file.functions.iter().map(|(name, coverage)| (one_line(name).replace(',', ";"), coverage));
+                || file.functions.iter().map(|(name, coverage)| (name_of(name, coverage), coverage));
             for (name, coverage) in functions() {
                 _ = writeln!(text, "FN:{},{name}", coverage.line);
             }
