@@ -98,7 +98,10 @@ impl Init {
     /// Writes the story file and the workload script. Returns a message that tells the user what to
     /// do next.
     fn create_files(&self) -> Result<String, String> {
-        let found = fs::metadata(&self.path).map_err(|error| format!("{}: {error}", self.path.display()))?;
+        let advice = "`init` writes a story for a program that exists: name its folder or its Compose file, or run \
+            `init -- COMMAND` in its folder";
+        let found = fs::metadata(&self.path)
+            .map_err(|error| format!("{}: {error}\n{advice}", self.path.display()))?;
         let folder = if found.is_dir() { self.path.clone() } else { self.path.with_file_name(".") };
         let is_manifest =
             ["Cargo.toml", "go.mod", "package.json"].iter().any(|name| self.path.ends_with(name));

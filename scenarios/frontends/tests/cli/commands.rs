@@ -176,11 +176,22 @@ fn guesses() {
         ("fuzz rough/holds --seeds 2 --format json", 0),
         ("fuzz rough/holds --seeds 2 --procs=1", 0),
         ("run rough/holds:1 --output report.html", 0),
+        ("visualize rough/panics:7", 1),
     ] {
         let said = call(folder.path(), line).code(64).stderr("try:");
         call(folder.path(), said.err.split_once("try:     rough ").unwrap().1).code(code);
     }
     call(folder.path(), "fuzz rough/holds --seeds 2 --timeout 1m").code(0).stderr("--timeout limits one run");
+    call(folder.path(), "fuzz rough/holds --seed 7 --time 100ms")
+        .code(0)
+        .stderr("--seed 7 --time 100ms --seeds 1");
+    for (line, hint) in [
+        ("fuzz rough/holds --nemesis partition", "`kinds` in [faults]"),
+        ("fuzz rough/holds --nodes 5", "`count` in a story file"),
+        ("list --bugs", "always names the planted bugs"),
+    ] {
+        call(folder.path(), line).code(64).stderr(hint);
+    }
 }
 
 fn help_width() {

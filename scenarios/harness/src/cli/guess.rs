@@ -1,12 +1,14 @@
 //! Suggests the command that a mistaken command line probably meant.
 
 use std::ffi::OsString;
+use std::path::Path;
 use std::sync::OnceLock;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
 use super::synonyms;
+use crate::campaign::SavedRun;
 use crate::report;
 use crate::support::{print_note, shell_word};
 
@@ -38,11 +40,23 @@ pub(super) fn suggestion_replacing(old: &str, new: &str) -> String {
     suggestion(&typed().iter().map(replace).collect::<Vec<_>>())
 }
 
-/// Says what `fuzz --timeout` does, since other tools end the whole campaign with it.
-pub(super) fn warn_of_timeout() {
+/// Says what those options of `fuzz` do that mean something else in other tools.
+pub(super) fn warn_of_false_friends() {
     let has = |option: &str| typed().iter().any(|word| word.split('=').next() == Some(option));
-    if typed().first().is_some_and(|name| name == "fuzz") && has("--timeout") && !has("--time") {
+    if typed().first().is_none_or(|name| name != "fuzz") {
+        return;
+    }
+    if has("--timeout") && !has("--time") {
         print_note("--timeout limits one run, as --cpu-limit does; --time limits the whole campaign");
+    }
+    let has_count = ["--seeds", "--runs", "--iterations"].into_iter().any(has)
+        || typed().iter().any(|word| word.starts_with("-n"));
+    if has("--seed") && !has_count {
+        let words = [typed(), &["--seeds".to_owned(), "1".to_owned()]].concat();
+        print_note(format!(
+            "--seed is only the first of many seeds; --seeds 1 runs no other{}",
+            suggestion(&words)
+        ));
     }
 }
 
@@ -51,7 +65,14 @@ pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> 
     let (name, arguments) = typed().split_first()?;
     let mut words = typed().to_vec();
     if error.kind() == ErrorKind::InvalidSubcommand {
-        words[0] = synonyms::command(root, name)?.to_owned();
+        let mut ours = synonyms::command(root, name)?;
+        // A history is drawn by the command that checks it.
+        let is_history = |file: &String| !is_finding(file) && Path::new(file).is_file();
+        if !synonyms::further_arguments(name).is_empty() && arguments.first().is_some_and(is_history) {
+            ours = "check";
+        }
+        words[0] = ours.to_owned();
+        words.extend(synonyms::further_arguments(name).iter().map(|word| (*word).to_owned()));
         return Some(format!("there is no command {}{}", shell_word(name), suggestion(&words)));
     }
     let unknown = error.get(ContextKind::InvalidArg)?.to_string();
@@ -62,6 +83,9 @@ pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> 
     if error.kind() != ErrorKind::UnknownArgument {
         return None;
     }
+    if let Some(advice) = synonyms::advice(name, &unknown) {
+        return Some(format!("{} has no option {}: {advice}", shell_word(name), shell_word(&unknown)));
+    }
     // The values of these options are positional.
     if ["--story", "--system", "--finding", "--file"].contains(&&*unknown) {
         words.remove(words.iter().position(|word| *word == unknown)?);
@@ -71,6 +95,10 @@ pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> 
         words[0] = related_command(root, name, arguments)?.to_owned();
     }
     Some(format!("{} has no option {}{}", shell_word(name), shell_word(&unknown), suggestion(&words)))
+}
+
+fn is_finding(file: &str) -> bool {
+    SavedRun::load(Path::new(file)).is_ok()
 }
 
 /// Returns a command that people confuse with `name`, and that has all options among `arguments`.

@@ -147,7 +147,7 @@ fn parse_all(root: clap::Command, program: Option<OsString>, words: Vec<OsString
     let mut command = help::grouped(root);
     let error = match command.try_get_matches_from_mut(program.into_iter().chain(help::forwarded(words))) {
         Ok(matches) => {
-            guess::warn_of_timeout();
+            guess::warn_of_false_friends();
             return Ok(matches);
         }
         Err(error) => error,

@@ -15,9 +15,13 @@ const fn of(ours: &'static str, theirs: &'static str) -> Synonyms {
     Synonyms { ours, theirs }
 }
 
+/// The commands of other tools that draw a run.
+const DRAWING: &str = "visualize visualise view show plot render timeline";
+
 const COMMANDS: &[Synonyms] = &[
     of("shrink", "minimize minimise min tmin cmin reduce simplify"),
     of("replay", "reproduce repro rerun repeat retry"),
+    of("replay", DRAWING),
     of("fuzz", "test test-all campaign search stress soak hunt simulate sim"),
     of("check", "analyze analyse verify validate linearize linearizability lincheck"),
     of("init", "new create scaffold setup"),
@@ -65,6 +69,28 @@ fn ours(table: &[Synonyms], theirs: &str) -> impl Iterator<Item = &'static str> 
 /// Returns our name for a command.
 pub(super) fn command(root: &Command, theirs: &str) -> Option<&'static str> {
     ours(COMMANDS, theirs).find(|name| root.find_subcommand(name).is_some())
+}
+
+/// Returns the arguments that our command needs to do what theirs does.
+pub(super) fn further_arguments(theirs: &str) -> &'static [&'static str] {
+    if DRAWING.split(' ').any(|word| word == theirs) { &["--html", "report.html"] } else { &[] }
+}
+
+/// Says where to find what another tool has as an option of this command.
+pub(super) fn advice(command: &str, option: &str) -> Option<&'static str> {
+    Some(match (command, option.trim_start_matches('-')) {
+        ("fuzz" | "run", "nemesis" | "fault" | "faults" | "chaos") => {
+            "the test chooses its faults, with `kinds` in [faults] of a story file, or with a `Weather` in Rust"
+        }
+        ("fuzz" | "run", "nodes" | "node-count" | "servers" | "replicas") => {
+            "the test says how many nodes it has, with `count` in a story file. If it draws that number, \
+             `--setting NAME=VALUE` fixes it"
+        }
+        ("list", "bugs") => {
+            "`list` always names the planted bugs that each story catches, and `bugs SYSTEM` runs them"
+        }
+        _ => return None,
+    })
 }
 
 /// Replaces an unknown option among `words` by the one that `command` has for its purpose.
