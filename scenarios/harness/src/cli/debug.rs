@@ -167,8 +167,11 @@ impl DebugCommand {
         gdb.env("STORMGLASS_KERNEL_THREADS", "1").arg("-q");
         // Run to the point that `--at` and `--node` select before breaking on panics or at the user's breakpoints.
         let mut commands = SETUP.to_vec();
+        // A string of JSON is one of Python too.
+        let step_to_source =
+            format!("python exec({})", serde_json::Value::from(include_str!("step_to_source.py")));
         if self.has_stop_point() {
-            commands.extend(["tbreak stormglass_moment", "run"]);
+            commands.extend(["tbreak stormglass_moment", "run", &step_to_source]);
         }
         commands.push("break rust_panic");
         gdb.args(commands.into_iter().flat_map(|command| ["-ex", command])).args(&self.gdb);
