@@ -34,7 +34,9 @@ pub(super) fn excerpt_of_trace(
     trace: Option<&str>,
 ) -> CommandResult<TraceExcerpt> {
     let Some(trace) = trace else { return Ok(TraceExcerpt::default()) };
-    if !outcome.verdict.is_failure() {
+    // An outage that leaves a run undecided has causes too.
+    let is_shrunk_outage = shrink_summary.is_some() && outcome.failures.iter().any(|it| it.is_of_system());
+    if !outcome.verdict.is_failure() && !is_shrunk_outage {
         return Ok(TraceExcerpt::default());
     }
     let page = HtmlReport { trace, summary: shrink_summary, ..HtmlReport::of(outcome) };

@@ -44,7 +44,12 @@ impl Cancellation {
         } else if ending == OpEnding::Unknown && abandon_after.is_some_and(|delay| took >= delay) {
             self.abandoned += 1;
             world.activity(|activity| activity.add_fault(FAULT));
-            world.note(&format!("fault: {name} abandons its call after {}", span(took)));
+            match world.id(name) {
+                Some(node) => {
+                    world.note_on(node, &format!("fault: it abandons its call after {}", span(took)))
+                }
+                None => world.note(&format!("fault: {name} abandons its call after {}", span(took))),
+            }
         }
         ending
     }

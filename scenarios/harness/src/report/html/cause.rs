@@ -30,7 +30,8 @@ fn top_steps(run: &ParsedRun<'_>, steps: &[ReportStep], waits: &[String]) -> Str
         steps.iter().filter(|step| step.kind != StepKind::Violation && step.score >= LEAST_SCORE).collect();
     chosen.dedup_by(|a, b| (a.first, &a.text) == (b.first, &b.text));
     chosen.sort_by(|a, b| b.score.total_cmp(&a.score));
-    chosen.truncate(STEPS);
+    // The guesses keep half of their room, however many steps are needed.
+    chosen.truncate(STEPS.max(STEPS / 2 + steps.iter().filter(|step| step.is_needed).count()));
     chosen.extend(omitted_outages(run, steps, |step| chosen.iter().any(|other| std::ptr::eq(*other, step))));
     chosen.order_by_key(|step| (step.listed_at, step.kind));
     let mut lines: Vec<String> = chosen.into_iter().map(|step| step_line(run.trace, step)).collect();

@@ -1,7 +1,7 @@
 // Rows, buttons, filters and keys.
 
 // Returns whether a step is on the chain of causes of the failure.
-const isOnChain = (run, step) => step.look === 'call' || step.messages?.some(m => run.chain.includes(m.arrived));
+const isOnChain = (run, step) => step.needed || step.look === 'call' || step.messages?.some(m => run.chain.includes(m.arrived));
 
 const WORDS = /(#\w+|[\w.-]*\d(?:[\w.-]*\w)?)/;
 

@@ -212,6 +212,7 @@ fn step_data(step: ReportStep, run: &ParsedRun<'_>, new_index: &Renumbering) -> 
         alike: step.alike,
         place: step.linearized.map(|(position, event)| (position, new_index[&event])),
         wrong: step.is_wrong,
+        needed: step.is_needed,
         ..StepData::default()
     }
 }

@@ -83,6 +83,9 @@ pub(super) struct StepData {
     /// Whether it is an operation that contradicts others.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) wrong: bool,
+    /// Whether it is a fault or a delay that shrinking could not remove.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) needed: bool,
     /// Further details, each with its label.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) facts: Vec<(&'static str, String)>,

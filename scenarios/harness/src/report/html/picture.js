@@ -1,7 +1,7 @@
 // The space-time diagram: a line for each node, time downwards.
 
-// With more nodes, only those have a line that take part in a step in the report.
-const MOST_COLUMNS = 16;
+// With more nodes, only those have a line that take part in a step that is shown.
+const MOST_COLUMNS = 7;
 // The most pixels for one client of a history.
 const WIDEST_CLIENT = 260;
 
@@ -12,7 +12,7 @@ function drawnNodes(view) {
   const needsTest = view.rows.some(({ step }) => step && (step.node === 0 || step.messages?.some(m => m.to === 0)));
   let all = [...nodes.keys()].filter(node => node === 0 ? needsTest : view.active.has(node) && !hidden.nodes.has(nodes[node]));
   if (all.length > MOST_COLUMNS) {
-    const shown = new Set(view.rows.flatMap(({ step }) => !step ? [] : step.messages ? step.messages.flatMap(m => [m.from, m.to]) : [step.node]));
+    const shown = new Set(view.rows.flatMap(({ step }) => !step ? [] : step.messages ? step.messages.flatMap(m => [m.from, m.to]) : [step.node, ...step.other_nodes || []]));
     all = all.filter(node => shown.has(node));
   }
   return all.sort((a, b) => (a === 0) - (b === 0) || isClient.has(b) - isClient.has(a) || nodes[a].localeCompare(nodes[b], 'en', { numeric: true }));
@@ -50,13 +50,18 @@ function operationsWidth(view) {
 }
 
 function drawNames(view, room, width) {
-  const longest = Math.max(2, Math.floor(view.space / 7.4));
   view.names.setAttribute('width', room);
   view.names.style.marginLeft = `${width - room}px`;
-  view.names.replaceChildren(...[...view.columns].map(([node, x]) => {
-    const name = nodeName(view, node);
-    return element('text', { x, y: 16, 'text-anchor': 'middle' }, name.length > longest ? name.slice(0, longest - 1) + '…' : name, element('title', {}, name));
-  }));
+  view.names.replaceChildren();
+  for (const [node, x] of view.columns) {
+    const name = nodeName(view, node), text = element('text', { x, y: 16, 'text-anchor': 'middle' }, name, element('title', {}, name));
+    view.names.append(text);
+    // The names of replicas differ at their ends, so a long one loses its middle.
+    for (let kept = name.length - 1; kept > 0 && text.getComputedTextLength() > view.space - 3; kept--) {
+      const start = Math.floor(kept / 2);
+      text.firstChild.data = kept > 2 ? `${name.slice(0, start)}…${name.slice(start - kept)}` : name.slice(-kept);
+    }
+  }
 }
 
 function paint(view, room) {
@@ -171,7 +176,7 @@ function paintMessage(view, { middle, front }, step, message) {
   const isLost = message.lost !== undefined, isUnderWay = message.arrived === undefined && !isLost;
   const top = y(view, message.sent), low = isUnderWay ? top + 20 : Math.max(y(view, message.arrived ?? message.lost), top);
   const part = isLost || isUnderWay ? 0.6 : 1, x = from + (to - from) * part, end = top + (low - top) * part;
-  const isOnChain = view.run.chain.includes(message.arrived), kind = isOnChain ? 'chain' : isLost ? 'lost' : message.odd ? 'odd' : '';
+  const isOnChain = view.run.chain.includes(message.arrived) || step.needed && message.odd, kind = isOnChain ? 'chain' : isLost ? 'lost' : message.odd ? 'odd' : '';
   const tip = isLost ? undefined : `url(#tip${kind ? '-' + kind : ''})`;
   middle.append(element('line', { x1: from, y1: top, x2: x, y2: end, class: `message ${kind} ${message.answer ? 'answer' : ''}`, 'marker-end': tip }));
   if (isLost) middle.append(element('path', { d: `M${x - 5} ${end - 5}l10 10m0 -10l-10 10`, class: 'loss' }));

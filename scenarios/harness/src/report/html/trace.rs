@@ -124,6 +124,7 @@ pub(super) struct EventDetail<'a> {
     pub(super) error: Cow<'a, str>,
     #[serde(borrow)]
     pub(super) level: Cow<'a, str>,
+    pub(super) offset: u64,
     pub(super) len: u64,
     pub(super) from_port: u64,
     pub(super) to_port: u64,

@@ -115,7 +115,8 @@ impl ClusterView {
         });
         let clients = trace.client_nodes();
         let mut losses = 0.0;
-        for step in steps.iter_mut().rev().filter(|step| step.kind != StepKind::Violation) {
+        for step in steps.iter_mut().rev().filter(|step| step.kind != StepKind::Violation && !step.is_needed)
+        {
             let folded = step.score.min(FOLDED);
             if step.kind == StepKind::Note
                 && let Some(index) = entry(step)
@@ -149,7 +150,7 @@ impl ClusterView {
             return;
         }
         let trail = &self.trails[0];
-        for step in steps.iter_mut().filter(|step| step.kind != StepKind::Violation) {
+        for step in steps.iter_mut().filter(|step| step.kind != StepKind::Violation && !step.is_needed) {
             let is_in_trail = trail.rows.iter().any(|row| row.is_shown && row.event == step.first);
             step.score = match step.kind {
                 StepKind::Fault if is_in_trail => 12.0,

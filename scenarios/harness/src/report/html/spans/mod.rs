@@ -11,7 +11,7 @@ use stormglass_checker::Sort;
 use self::cuts::CutLinks;
 use self::injected::{add_ends_of_notes, injected_partitions};
 use super::trace::EventDetail;
-use super::words::{clock_fault, disk_fault, first_word};
+use super::words::{clock_fault, cut, disk_fault, first_word};
 use super::{EventKind, Trace};
 use crate::outcome::RunResult;
 use crate::report::with_aliases;
@@ -230,8 +230,14 @@ impl SpanReader<'_, '_> {
     fn note(&mut self, index: usize) {
         if let Some(fault) = self.trace.detail(index).message.strip_prefix(FAULT_NOTE) {
             // The node takes the place of the pronoun in "it runs the command compact".
-            let text =
+            let mut text =
                 fault.strip_prefix("it ").map_or_else(|| format!("has a fault: {fault}"), str::to_owned);
+            // The fault of a client concerns the operation that it has called last.
+            let node = self.trace.events[index].node;
+            let latest = self.spans.iter().rfind(|span| span.node == node && span.is_operation());
+            if let Some(operation) = latest.filter(|span| span.last.is_none()) {
+                text += &format!(", during {}", cut(&operation.text, 80));
+            }
             self.moment(index, text, "fault");
         }
     }

@@ -72,8 +72,12 @@ fn loss_steps(run: &ParsedRun<'_>, event: usize, losses: &str) -> Vec<ReportStep
     let high_score = if run.is_shrunk { 20.0 } else { 6.0 };
     let step = |(number, loss): (usize, &str)| {
         let text = format!("{}: power loss: {}", run.trace.name_of(node), cut(&without_runs(loss), 240));
-        let score = if number < LOSSES { high_score } else { 2.0 };
         let path = loss.split(' ').next().unwrap_or_default().to_owned();
+        // If the value behind a violated history was found in files, the loss of any other is probably harmless.
+        let in_files = || run.trace.value_matches.iter().filter(|found| found.inode.is_some());
+        let has_value = in_files().any(|file| file.node == node && file.path.starts_with(&path));
+        let score =
+            if has_value || number < LOSSES && in_files().next().is_none() { high_score } else { 2.0 };
         let files = vec![FileUse { path, is_created: false }];
         ReportStep { files, ..ReportStep::new(StepKind::Loss, event, node, text, score) }
     };

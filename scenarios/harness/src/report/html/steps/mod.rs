@@ -31,7 +31,14 @@ const AFTER_FAILURE: f64 = 0.1;
 
 /// The score of a fault. In a shrunk run it is higher, because the failure needs every fault that remains.
 const FAULT: f64 = 4.0;
-const NEEDED_FAULT: f64 = 9.0;
+const FAULT_OF_SHRUNK_RUN: f64 = 9.0;
+
+/// The score of a step that shrinking has proved necessary. It exceeds that of any guess.
+const NEEDED: f64 = 100.0;
+
+/// If more faults, or more late and lost messages, remain in a shrunk run, none of them stands out as needed. The
+/// shrinking was cut short, or a partition has held many messages back.
+pub(super) const MAX_NEEDED: usize = 8;
 
 /// The kind of a step, which decides how it is drawn. Steps of one event are listed in this order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -80,6 +87,8 @@ pub(super) struct ReportStep {
     pub(super) linearized: Option<(usize, usize)>,
     /// Whether it is an operation that contradicts others.
     pub(super) is_wrong: bool,
+    /// Whether it is a fault, or a late, lost or duplicated message, that remains in a shrunk run.
+    pub(super) is_needed: bool,
     pub(super) outage: Option<OutageKind>,
     /// The files that this step accesses or, for a power loss, that lose data.
     pub(super) files: Vec<FileUse>,
@@ -118,7 +127,7 @@ impl<'a> ParsedRun<'a> {
     }
 
     fn fault_score(&self) -> f64 {
-        if self.is_shrunk { NEEDED_FAULT } else { FAULT }
+        if self.is_shrunk { FAULT_OF_SHRUNK_RUN } else { FAULT }
     }
 }
 
@@ -142,7 +151,26 @@ pub(super) fn steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         }
     }
     relevance::rescore(run, &mut steps);
+    raise_needed(run, &mut steps);
     steps
+}
+
+/// Puts the faults and the disturbed messages of a shrunk run first.
+fn raise_needed(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
+    let is_disturbed = |index: &usize| {
+        let message = &run.messages.all[*index];
+        message.is_lost_at_random() || message.is_copy || run.messages.is_late(message)
+    };
+    // A step without a label is a note, such as the end of an action.
+    let is_fault = |step: &ReportStep| step.kind == StepKind::Fault && !step.label.is_empty();
+    let has_disturbed_message = |step: &ReportStep| step.messages.iter().any(is_disturbed);
+    for is_candidate in [&is_fault as &dyn Fn(&ReportStep) -> bool, &has_disturbed_message] {
+        let earlier = steps.iter_mut().filter(|step| run.is_shrunk && step.first <= run.failure.event);
+        let candidates = Vec::from_iter(earlier.filter(|step| is_candidate(step)));
+        if candidates.len() <= MAX_NEEDED {
+            candidates.into_iter().for_each(|step| (step.is_needed, step.score) = (true, NEEDED));
+        }
+    }
 }
 
 /// Returns a weight that falls from 1 towards 0 as `times`, the number of repetitions, grows. It is 0.5 at `usual`.

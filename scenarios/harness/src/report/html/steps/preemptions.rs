@@ -1,11 +1,11 @@
 //! Describes preemptions as steps of a report: where a thread was interrupted, and where another one continued.
 
-use super::{FAULT, NEEDED_FAULT, ParsedRun, ReportStep, StepKind};
+use super::{FAULT, NEEDED, ParsedRun, ReportStep, StepKind};
 use crate::report::html::EventKind;
 
 /// The number of last preemptions before the failure that score as high as faults, in a run without clients.
 const RECENT: usize = 3;
-/// If a shrunk run has at most this many preemptions, the failure probably needs them, so all score as high as faults.
+/// If a shrunk run has at most this many preemptions, the failure probably needs them.
 const FEW: usize = 6;
 
 pub(super) fn preemption_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
@@ -26,9 +26,9 @@ pub(super) fn preemption_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         return steps;
     }
     let before_end = steps.iter_mut().rev().filter(|step| step.first <= run.failure.event);
-    let (count, score) = if are_needed { (FEW, NEEDED_FAULT) } else { (RECENT, FAULT) };
+    let (count, score) = if are_needed { (FEW, NEEDED) } else { (RECENT, FAULT) };
     for step in before_end.take(count) {
-        step.score = score;
+        (step.score, step.is_needed) = (score, are_needed);
     }
     steps
 }

@@ -8,14 +8,17 @@ use std::ops::RangeInclusive;
 use stormglass_checker::Sort;
 
 use super::copies::{LOST_WITH_UNLINKED, ValueCopies};
+use super::damage::earlier_damage;
 use super::duplicates::duplications;
 use super::operations::{DisputedOp, has_content, operations, servers};
+use super::overwrites::late_requests;
 use super::rows::{Row, RowRank};
 use super::{Trail, TrailSubject, values};
 use crate::history::dispute::{Dispute, DisputedValue};
 use crate::outcome::{RunResult, StoryKind};
 use crate::report::html::explained::LocatedDispute;
 use crate::report::html::key_lines::{self, TimeWindow};
+use crate::report::html::steps::MAX_NEEDED;
 use crate::report::html::words::cut;
 use crate::report::html::{EventKind, LogEntry, OutageKind, ParsedRun, Span};
 use crate::report::with_aliases;
@@ -75,6 +78,12 @@ pub(in crate::report) fn disputed_trail(
     };
     steps.retain(|step| duplications.iter().all(|row| row.event != step.event));
     let mut hidden: Vec<_> = steps.extract_if(.., |row| row.rank == RowRank::Repetition).collect();
+    // What follows the wrong read is no cause of it.
+    hidden.extend(steps.extract_if(.., |row| row.event > *period.events.end()));
+    let mut causes = earlier_damage(run, &copies);
+    if let Some(read) = value.and_then(|value| value.reads.iter().find(|read| read.is_first_wrong)) {
+        causes.extend(late_requests(run, &copies, &servers, &read.excerpt, &period.events));
+    }
     let mut steps = join_steps(run, steps, &barriers(run, &operations, &duplications));
     let mut removals: Vec<_> = steps.extract_if(.., |row| row.rank == RowRank::Removal).collect();
     steps.order_by_key(|row| (row.rank == RowRank::Mention, !period.events.contains(&row.event)));
@@ -100,9 +109,13 @@ pub(in crate::report) fn disputed_trail(
             others.push(op.row);
         }
     }
+    let needed =
+        if run.is_shrunk && faults.len() <= MAX_NEEDED { std::mem::take(&mut faults) } else { Vec::new() };
     let is_related = is_related_to_failure(run, value, &removals);
     let mut rows = choose([
         RowGroup { rows: central, reserved: SHOWN },
+        RowGroup { rows: needed, reserved: MAX_NEEDED },
+        RowGroup { rows: causes, reserved: 2 },
         RowGroup { rows: duplications, reserved: 3 },
         RowGroup { rows: removals, reserved: 5 },
         RowGroup { rows: steps, reserved: 3 },
@@ -165,7 +178,10 @@ fn choose<const N: usize>(groups: [RowGroup; N]) -> Vec<Row> {
         );
     }
     ranked.order_by_key(|(turn, _)| *turn);
-    ranked.into_iter().enumerate().map(|(place, (_, row))| Row { is_shown: place < SHOWN, ..row }).collect()
+    // The faults of a shrunk run must not displace all else.
+    let faults = ranked.iter().filter(|(turn, row)| *turn == 0 && row.rank == RowRank::Fault).count();
+    let shown = SHOWN + faults.saturating_sub(SHOWN / 3);
+    ranked.into_iter().enumerate().map(|(place, (_, row))| Row { is_shown: place < shown, ..row }).collect()
 }
 
 /// Returns the events that may cause later steps, so that rows must not be joined across them.

@@ -7,10 +7,12 @@
 
 mod actions;
 mod copies;
+mod damage;
 mod disputed;
 mod duplicates;
 mod ending;
 mod operations;
+mod overwrites;
 mod rows;
 mod server;
 mod suspects;
