@@ -1,5 +1,6 @@
 //! `cargo xtask packages`: what users install and depend on, outside of this repository.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,7 +12,7 @@ use crate::ci::now;
 use crate::root;
 use crate::workspace::{Package, Workspace};
 
-/// Package the crates, install the command from the package and from git, and use the crates in a new project
+/// Package the crates for the registry, install the command from git, and use the crates in new projects
 #[derive(clap::Args)]
 pub(crate) struct Packages {
     /// Only this part
@@ -20,13 +21,17 @@ pub(crate) struct Packages {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Part {
-    /// `cargo package`, and `cargo install` of what it packaged
+    /// `cargo package` of the crates for the registry, and a new project that has only their contents
     Package,
     /// `cargo install --git`, without the built-in systems
     Git,
     /// `cargo add --git` in a new project, whose test must compile without a warning and pass
     Project,
 }
+
+/// The crates that go to the registry. The command needs dozens more, so it ships as an archive and a wheel.
+const PUBLISHED: [&str; 5] =
+    ["stormglass-checker", "stormglass-harness", "stormglass-macros", "stormglass-sim", "stormglass-test"];
 
 /// The test of the new project. `sometimes!` must not put warnings into it.
 const TEST: &str = r#"#![deny(warnings)]
@@ -45,6 +50,8 @@ fn time_is_virtual() {
 }
 "#;
 
+const RUN_TEST: [&str; 4] = ["test", "--quiet", "--test", "first"];
+
 impl Packages {
     pub(crate) fn run(&self) -> Result<(), String> {
         // Outside of the repository: its settings for cargo do not hold there.
@@ -52,7 +59,7 @@ impl Packages {
         for part in Part::value_variants().iter().filter(|part| self.part.is_none_or(|only| only == **part)) {
             let start = now();
             match part {
-                Part::Package => install_from_package(&folder)?,
+                Part::Package => use_the_packages(&folder)?,
                 Part::Git => install_from_git(&folder)?,
                 Part::Project => use_in_a_project(&folder)?,
             }
@@ -68,32 +75,46 @@ fn address() -> String {
     format!("file://{}", root().display())
 }
 
-/// Packages all libraries. They are on no registry, so they find each other through patches.
+/// Checks that exactly the crates of [`PUBLISHED`] can be published, and packages them. They are on no registry yet, so
+/// they find each other through patches.
 pub(crate) fn package(workspace: &Workspace) -> Result<(), String> {
+    let names = BTreeSet::from_iter(published(workspace).map(|package| package.name.as_str()));
+    if names != PUBLISHED.into() {
+        return Err(format!("the crates with `publish = true` are {names:?}, and must be {PUBLISHED:?}"));
+    }
+    for package in published(workspace) {
+        if let Some(field) = package.missing_metadata() {
+            return Err(format!("{}: its manifest has no `{field}`", package.name));
+        }
+    }
     let mut command = Command::new(env!("CARGO"));
-    command.args(["package", "--workspace", "--no-verify", "--allow-dirty", "--quiet"]);
+    command.args(["package", "--no-verify", "--allow-dirty", "--quiet"]);
+    command.args(PUBLISHED.map(|name| format!("--package={name}")));
     command.args(patches(workspace, |package| root().join(package.folder())));
     let status = command.env("CARGO_TARGET_DIR", target()).current_dir(root()).status();
     if status.is_ok_and(|status| status.success()) { Ok(()) } else { Err("`cargo package` fails".to_owned()) }
 }
 
-/// Returns the arguments with which cargo finds each library in a folder.
+fn published(workspace: &Workspace) -> impl Iterator<Item = &Package> {
+    workspace.packages.iter().filter(|package| package.is_published())
+}
+
+/// Returns the arguments with which cargo finds each published crate in a folder.
 fn patches(workspace: &Workspace, folder: impl Fn(&Package) -> PathBuf) -> Vec<String> {
-    let libraries =
-        workspace.packages.iter().filter(|package| package.is_library() && package.name != "stormglass");
-    libraries
+    published(workspace)
         .map(|package| format!("--config=patch.crates-io.{}.path={:?}", package.name, folder(package)))
         .collect()
 }
 
-/// Packages all crates, and installs the whole command from the contents of the packages alone.
-fn install_from_package(folder: &Path) -> Result<(), String> {
+/// Packages the crates, and runs a test in a project that gets them from the contents of the packages alone.
+fn use_the_packages(folder: &Path) -> Result<(), String> {
+    const VERSION: &str = env!("CARGO_PKG_VERSION");
     let packages = empty(folder.join("packages"))?;
     let workspace = Workspace::read()?;
     package(&workspace)?;
-    let unpacked = |name: &str| packages.join(format!("{name}-{}", env!("CARGO_PKG_VERSION")));
-    for Package { name, .. } in workspace.packages.iter().filter(|package| package.is_library()) {
-        let archive = target().join("package").join(format!("{name}-{}.crate", env!("CARGO_PKG_VERSION")));
+    let unpacked = |name: &str| packages.join(format!("{name}-{VERSION}"));
+    for name in PUBLISHED {
+        let archive = target().join("package").join(format!("{name}-{VERSION}.crate"));
         run(Command::new("tar").arg("xzf").arg(&archive).arg("-C").arg(&packages))?;
         for licence in ["LICENSE-MIT", "LICENSE-APACHE"] {
             if !unpacked(name).join(licence).is_file() {
@@ -101,9 +122,14 @@ fn install_from_package(folder: &Path) -> Result<(), String> {
             }
         }
     }
-    let mut options = patches(&workspace, |package| unpacked(&package.name));
-    options.push(format!("--path={}", unpacked("stormglass").display()));
-    run(install(folder, &options)?.args(["demo", "--findings"]).arg(folder.join("findings")))
+    let project = new_project(folder)?;
+    let manifest = format!(
+        "package = {{ name = 'project', edition = '2024' }}\n[dev-dependencies]\nstormglass-sim = '{VERSION}'\n\
+         stormglass = {{ package = 'stormglass-test', version = '{VERSION}' }}\n"
+    );
+    fs::write(project.join("Cargo.toml"), manifest).map_err(|error| error.to_string())?;
+    let patches = patches(&workspace, |package| unpacked(&package.name));
+    cargo(&project, &Vec::from_iter(RUN_TEST.into_iter().chain(patches.iter().map(String::as_str))))
 }
 
 /// Installs the command without systems from git, and checks a history with it.
@@ -132,14 +158,19 @@ fn install(folder: &Path, options: &[String]) -> Result<Command, String> {
 
 /// Adds the crates to a new project as the README says, and runs a test there.
 fn use_in_a_project(folder: &Path) -> Result<(), String> {
-    let project = empty(folder.join("project"))?;
-    let git = address();
-    cargo(&project, &["init", "--quiet", "--lib", "--vcs", "none", "--name", "project"])?;
+    let (project, git) = (new_project(folder)?, address());
     cargo(&project, &["add", "--quiet", "stormglass-sim", "--git", &git])?;
     cargo(&project, &["add", "--quiet", "--dev", "stormglass-test", "--rename=stormglass", "--git", &git])?;
+    cargo(&project, &RUN_TEST)
+}
+
+/// Creates a project that has [`TEST`], but no dependencies yet.
+fn new_project(folder: &Path) -> Result<PathBuf, String> {
+    let project = empty(folder.join("project"))?;
+    cargo(&project, &["init", "--quiet", "--lib", "--vcs", "none", "--name", "project"])?;
     fs::create_dir_all(project.join("tests")).map_err(|error| error.to_string())?;
     fs::write(project.join("tests/first.rs"), TEST).map_err(|error| error.to_string())?;
-    cargo(&project, &["test", "--quiet", "--test", "first"])
+    Ok(project)
 }
 
 fn empty(folder: PathBuf) -> Result<PathBuf, String> {

@@ -21,6 +21,13 @@ pub(crate) struct Workspace {
 pub(crate) struct Package {
     pub(crate) name: String,
     pub(crate) manifest_path: PathBuf,
+    /// The registries to which it may go. `None` allows any.
+    publish: Option<Vec<String>>,
+    description: Option<String>,
+    documentation: Option<String>,
+    readme: Option<String>,
+    keywords: Vec<String>,
+    categories: Vec<String>,
     dependencies: Vec<Dependency>,
     targets: Vec<Target>,
 }
@@ -44,9 +51,20 @@ impl Package {
         folder.strip_prefix(root()).unwrap_or(folder)
     }
 
-    /// Returns whether it is a library that users get, and no tool.
-    pub(crate) fn is_library(&self) -> bool {
-        !matches!(&*self.name, "xtask" | "stormglass-mutants" | "stormglass-search")
+    pub(crate) fn is_published(&self) -> bool {
+        self.publish.is_none()
+    }
+
+    /// Returns a field that the registry shows, and that its manifest lacks.
+    pub(crate) fn missing_metadata(&self) -> Option<&'static str> {
+        let fields = [
+            ("description", self.description.is_some()),
+            ("documentation", self.documentation.is_some()),
+            ("readme", self.readme.is_some()),
+            ("keywords", !self.keywords.is_empty()),
+            ("categories", !self.categories.is_empty()),
+        ];
+        fields.into_iter().find_map(|(name, is_set)| (!is_set).then_some(name))
     }
 
     /// Returns whether this package belongs to the built-in systems or their stories, and not to
