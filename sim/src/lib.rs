@@ -204,8 +204,9 @@ pub mod activity {
         ConnectionEnd, FaultMark, Requests, Served, SocketOwner, ThreadHistory,
     };
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
+    pub use crate::engine::repeated_lines::RepeatedLine;
     pub use crate::engine::rules::SimulatorRules;
-    pub use crate::engine::workers::{TaskMode, WorkerSettings};
+    pub use crate::engine::workers::WorkerSettings;
 }
 
 /// Coverage of a run: the states and messages that followed each other. `Config::coverage` puts it into the outcome.

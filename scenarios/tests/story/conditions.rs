@@ -51,6 +51,7 @@ struct Store {
     map: RefCell<BTreeMap<String, String>>,
     /// The puts since the latest start.
     puts: Cell<u64>,
+    calls: Cell<u64>,
     has_begun_format: Cell<bool>,
     is_formatted: Cell<bool>,
 }
@@ -67,6 +68,12 @@ impl Store {
             sleep(200 * MILLISECOND).await;
             self.is_formatted.set(true);
         }
+        if has("drops-recovered-data") {
+            // The first snapshot is empty unless a request has loaded the recovered data.
+            let calls = self.calls.get();
+            sleep(SECOND * 11 / 2).await;
+            assert!(self.calls.get() > calls || self.map.borrow().is_empty(), "the snapshot is empty");
+        }
         sleep(60 * SECOND).await;
         assert!(!has("timer"), "the cleanup has failed");
         pending().await
@@ -77,6 +84,7 @@ impl Store {
         if !self.is_formatted.get() || !world.is_up(world.id("n1").unwrap()) {
             return Err(OpError::Refused);
         }
+        self.calls.update(|calls| calls + 1);
         Ok(match op {
             KvOp::Get { key } => self.map.borrow().get(&key).cloned(),
             KvOp::Put { key, value } => {
@@ -95,7 +103,7 @@ async fn test_store(stage: Stage, weather: Weather) {
     cluster.run(Workload::kv(), async move |_, op| store.call(&stage, op).await).await;
 }
 
-#[story(edition = 3, from = 0, seeds = 24, native = true, catches = ["timer", "skips-a-journal", "formats-once"])]
+#[story(edition = 3, from = 0, seeds = 24, native = true, catches = ["timer", "skips-a-journal", "formats-once", "drops-recovered-data"])]
 async fn store(stage: Stage) {
     test_store(stage, Weather::default()).await;
 }
@@ -118,6 +126,47 @@ fn a_dense_load_fills_the_journals() {
 #[test]
 fn faults_begin_while_the_cluster_forms() {
     needs("store", "formats-once", "start", "formed");
+}
+
+#[test]
+fn clients_rest_after_some_restarts() {
+    let failed = |options: &[&str]| {
+        let options = [&["--bug=drops-recovered-data", "--setting=conditions.watch=brief"], options].concat();
+        campaign("store", &options)["tested"]["exercised"]["conditions"]["time-scale"]["1"]["failed"].as_u64()
+    };
+    // A time scale that the user has fixed rules out any idle period.
+    assert!(failed(&[]) > failed(&["--setting=conditions.time-scale=1"]));
+}
+
+/// A server that fails if it is asked to stop during a merge.
+#[story(edition = 3, from = 0, seeds = 1, native = true, catches = ["stops-in-a-merge"])]
+async fn merging(stage: Stage) {
+    let (is_merging, has_bug) = (Rc::new(Cell::new(false)), stage.bug().is_some());
+    let of_server = is_merging.clone();
+    let serve = move |_| {
+        let is_merging = of_server.clone();
+        async move {
+            is_merging.set(false);
+            stormglass::sim::signal::terminate().await.unwrap();
+            assert!(!(has_bug && is_merging.get()), "the merge has lost its files");
+        }
+    };
+    let merge = async move |_| {
+        is_merging.set(true);
+        sleep(5 * MILLISECOND).await;
+        is_merging.set(false);
+        Ok(())
+    };
+    let store = Store { is_formatted: true.into(), ..Store::default() };
+    let weather = Weather::default().with(Kind::Restarts);
+    let cluster = stage.cluster().weather(weather).nodes("n", 1, serve).action("merge", merge);
+    cluster.run(Workload::kv(), async move |_, op| store.call(&stage, op).await).await;
+}
+
+#[test]
+fn servers_are_asked_to_stop_during_actions() {
+    let tally = campaign("merging", &["--bug=stops-in-a-merge", "--setting=conditions.fault-pace=frequent"]);
+    assert!(tally["safety_violated"].as_u64() >= Some(8), "{tally}");
 }
 
 #[test]

@@ -27,6 +27,7 @@ mod reports;
 mod sabotage;
 mod seeds;
 mod sharing;
+mod stalls;
 mod store;
 mod threads;
 mod triggers;

@@ -54,6 +54,8 @@ pub(crate) struct ThreadContext {
     pub(crate) foreign_statics: Cell<Option<&'static statics::Hooks>>,
     /// Set once a thread has waited in `parking_lot`: see [`statics::wake_missed`].
     pub(crate) wake_missed: Cell<Option<fn()>>,
+    /// Set once a thread of a linked process has been preempted. It lets those of a node run on to their next calls.
+    pub(crate) end_preemptions: Cell<Option<fn(NodeId)>>,
     /// Whether the running step has read or changed state that nodes share, and so can depend on the order of
     /// steps on different nodes.
     pub(crate) shared_access: Cell<bool>,
@@ -125,6 +127,7 @@ thread_local! {
             has_custom_strategy: Cell::new(false),
             foreign_statics: Cell::new(None),
             wake_missed: Cell::new(None),
+            end_preemptions: Cell::new(None),
             shared_access: Cell::new(false),
             buffer: Cell::new(None),
             has_woken: Cell::new(false),

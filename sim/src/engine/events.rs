@@ -161,6 +161,11 @@ pub fn next_event_down_to(
     })
 }
 
+/// Returns a hash that similar lines of a log share.
+pub(super) fn shape_of_line(line: &str) -> u64 {
+    shape_of(line, WORDS_OF_LINE)
+}
+
 /// Hashes the first words of a text, skipping those that contain a digit.
 fn shape_of(text: &str, max_words: usize) -> u64 {
     let words = text.split(|c: char| !c.is_alphanumeric());
@@ -260,7 +265,7 @@ pub(crate) fn announce_log(node: NodeId, level: LogLevel, line: &[u8]) {
     }
     if with_world(|world| !world.event_waiters.waiting.is_empty()) {
         let line = String::from_utf8_lossy(line).into_owned();
-        let shape = shape_of(&line, WORDS_OF_LINE);
+        let shape = shape_of_line(&line);
         let holds = announce_and_wake(&Event { node, action: Action::Printed(line), shape }, level);
         with_world(|world| world.event_waiters.line_holds.extend(holds));
     }

@@ -26,6 +26,7 @@ pub(crate) mod panics;
 mod place;
 pub(crate) mod property;
 pub(crate) mod real_files;
+pub(crate) mod repeated_lines;
 pub(crate) mod report;
 pub(crate) mod rules;
 mod state;

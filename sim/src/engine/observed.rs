@@ -53,6 +53,7 @@ pub struct FailedAttempt {
 pub(crate) struct Observed {
     pub(crate) is_linked: bool,
     pub(crate) endings: Vec<Ending>,
+    pub(crate) lines: super::repeated_lines::LineCounts,
     pub(crate) was_damaged: bool,
     /// Whether the node has ever opened a TCP listener, even on the loopback address.
     pub(crate) has_ever_listened: bool,

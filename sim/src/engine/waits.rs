@@ -214,6 +214,10 @@ pub(crate) fn all(context: &ThreadContext, stacks: &[Stack], running: Option<Tas
                 wait = primitive.to_owned();
                 is_idle = false;
             }
+            // A task with a thread of its own may use tokio, whose driver waits in its place.
+            (Wait::Nothing, None) if stack.is_some() && !world.sockets(task.node).is_empty() => {
+                wait = format!("for another task, or on a socket{}", world.sockets(task.node));
+            }
             (Wait::Events, _) => wait.push_str(&world.sockets(task.node)),
             _ => {}
         }
@@ -302,9 +306,7 @@ pub(super) fn describe(world: &WorldState, task: &TaskInfo) -> String {
 
 pub(super) fn what(world: &WorldState, context: &ThreadContext, wait: Wait) -> String {
     match wait {
-        Wait::Nothing => {
-            "for something outside of the simulator's control, such as a channel or a lock".to_owned()
-        }
+        Wait::Nothing => "for another task, as on a channel or a lock".to_owned(),
         Wait::Sleep => "for a timer".to_owned(),
         Wait::Futex => "for a lock, a channel or another thread".to_owned(),
         Wait::Join(key) => match context.executor.borrow().info(key) {

@@ -1,5 +1,9 @@
 //! The worker threads of tokio in linked processes: what the test has asked for, and what its processes had.
 
+use std::collections::BTreeSet;
+
+use crate::NodeId;
+
 /// The environment variable from which tokio takes its default number of workers.
 pub(crate) const VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
@@ -12,20 +16,17 @@ pub struct WorkerSettings {
     pub follows_runtime: bool,
 }
 
-/// The multi-thread runtimes that the linked processes of a run have started.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TaskMode {
-    /// There was no such runtime.
-    Unused,
-    /// Every task ran until it waited.
-    Serial,
-    /// The tasks of some process could overlap.
-    Parallel,
+/// The nodes whose linked processes have started a multi-thread runtime.
+pub(crate) struct UsedRuntimes {
+    /// Those in which every task ran until it waited.
+    pub(crate) serial: BTreeSet<NodeId>,
+    /// Those in which tasks could overlap.
+    pub(crate) parallel: BTreeSet<NodeId>,
 }
 
 pub(crate) struct Workers {
     pub(crate) settings: WorkerSettings,
-    pub(crate) mode: TaskMode,
+    pub(crate) used: UsedRuntimes,
     /// Why parallel tasks lack some of their preemption points.
     pub(crate) missing_points: Option<&'static str>,
 }
@@ -33,7 +34,7 @@ pub(crate) struct Workers {
 impl Workers {
     pub(crate) const NONE: Workers = Workers {
         settings: WorkerSettings { count: None, follows_runtime: false },
-        mode: TaskMode::Unused,
+        used: UsedRuntimes { serial: BTreeSet::new(), parallel: BTreeSet::new() },
         missing_points: None,
     };
 }

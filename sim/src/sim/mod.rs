@@ -167,10 +167,19 @@ impl Sim {
         with_world(|world| world.workers.settings = settings);
     }
 
-    /// Returns whether the tasks of a linked process could overlap so far.
+    /// Returns the names of the nodes that had a multi-thread runtime, but whose tasks could never overlap.
     #[doc(hidden)]
-    pub fn task_mode(&self) -> crate::engine::workers::TaskMode {
-        with_world(|world| world.workers.mode)
+    pub fn serial_nodes(&self) -> Vec<String> {
+        with_world(|world| {
+            let used = &world.workers.used;
+            used.serial.difference(&used.parallel).map(|node| world.node_name(*node).to_owned()).collect()
+        })
+    }
+
+    /// Returns the lines that nodes still repeat.
+    #[doc(hidden)]
+    pub fn repeated_lines(&self) -> Vec<crate::activity::RepeatedLine> {
+        with_world(|world| world.repeated_lines())
     }
 
     /// Returns why parallel tasks have lacked some of their preemption points, if they have.

@@ -51,6 +51,10 @@ impl ForkServer {
         match *self {}
     }
 
+    pub fn latest_step(&self) -> Option<String> {
+        match *self {}
+    }
+
     pub fn cpu_time(&self) -> Duration {
         match *self {}
     }

@@ -200,3 +200,27 @@ fn the_test_gets_a_lock_that_a_stalled_or_crashed_task_holds() {
     };
     assert_eq!(first_race(20, TWO_WORKERS, test), None);
 }
+
+#[test]
+fn the_test_gets_a_lock_that_a_task_of_a_paused_node_holds() {
+    let test = async |world: World| {
+        let count = Arc::new(Mutex::new(0));
+        let shared = count.clone();
+        let server = world.process("server", move || {
+            let count = shared.clone();
+            async move {
+                loop {
+                    (0..20).for_each(|_| *count.lock().unwrap() += 1);
+                    tokio::time::sleep(MS).await;
+                }
+            }
+        });
+        for _ in 0..50 {
+            stormglass_sim::time::sleep(MS / 3).await;
+            world.pause(server);
+            assert!(count.try_lock().is_ok(), "the paused node holds the lock");
+            world.resume(server);
+        }
+    };
+    assert_eq!(first_race(20, TWO_WORKERS, test), None);
+}

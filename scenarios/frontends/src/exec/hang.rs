@@ -1,11 +1,10 @@
 //! A program that does not end: whether it is in a deadlock, and where its threads are.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_checker::Sort;
 use stormglass_harness::internal::verdict::{Hang, HangCause};
 use stormglass_sim::process::{Program, ThreadState};
 use stormglass_sim::time::sleep;
@@ -13,7 +12,7 @@ use stormglass_sim::{NodeId, World, guard};
 
 use crate::output::{Recent, shown};
 use crate::stack::python::{self, Interrupt};
-use crate::stack::{self, Frame};
+use crate::stack::{self, threads::describe_threads};
 
 const FIRST_LOOK: Duration = Duration::from_millis(10);
 /// A JVM has timers, and so is never at rest. After this time without output it is asked for its deadlocks.
@@ -22,8 +21,7 @@ const JAVA_DEADLOCK: &str = "Found one Java-level deadlock";
 /// The time that a runtime gets to print its stacks, and the most lines of them.
 const ANSWER: Duration = Duration::from_secs(2);
 const LINES: usize = 5000;
-/// The frames that are shown of a thread, and the lines of a runtime's answer.
-const SHOWN_FRAMES: usize = 8;
+/// The lines that are shown of a runtime's answer.
 const SHOWN_LINES: usize = 100;
 /// Go and the JVM print their stacks at the first, Python's `faulthandler` at the second.
 const SIGQUIT: i32 = 3;
@@ -94,7 +92,7 @@ impl Watch {
         let threads = world.threads_of(node);
         let answer = self.ask(world, node, &threads, &[SIGQUIT, SIGABRT]).await;
         let is_explained = answer.first().is_some_and(|line| line.contains(JAVA_DEADLOCK));
-        let stacks = if is_explained { Vec::new() } else { guard::suspend(|| stacks(&threads)) };
+        let stacks = if is_explained { Vec::new() } else { guard::suspend(|| describe_threads(&threads)) };
         let mut output = if is_explained { String::new() } else { recent };
         output.extend(answer.iter().take(SHOWN_LINES).chain(&stacks).map(|line| format!("\n| {line}")));
         Hang { cause, at, output }
@@ -113,28 +111,4 @@ fn suspect_jvms(threads: Vec<ThreadState>) -> Vec<ThreadState> {
     let blocked = |pid| others.iter().filter(|it| it.pid == pid && is_blocked(*it)).count();
     jvms.retain(|jvm| Some(jvm.pid) == first || blocked(jvm.pid) > 1);
     jvms
-}
-
-/// Returns the lines of the stacks. Threads at the same place share theirs.
-fn stacks(threads: &[ThreadState]) -> Vec<String> {
-    let mut groups: BTreeMap<Vec<String>, Vec<&ThreadState>> = BTreeMap::new();
-    for thread in threads {
-        let frames = stack::frames(thread);
-        // Of the libraries, only the function that the program has called matters.
-        let first = frames.iter().position(Frame::is_own).map_or(0, |own| own.saturating_sub(1));
-        let end = frames.iter().rposition(Frame::is_own).map_or(frames.len(), |own| own + 1);
-        let lines = frames[first..end].iter().take(SHOWN_FRAMES).map(|frame| format!("    {frame}"));
-        groups.entry(lines.collect()).or_default().push(thread);
-    }
-    let mut groups = Vec::from_iter(groups);
-    groups.order_by_key(|(_, threads)| threads[0].tid);
-    let mut all = Vec::new();
-    for (lines, threads) in groups {
-        let head = |it: &&ThreadState| {
-            format!("thread {} ({}) in {}", it.tid, it.name, it.call.unwrap_or("its own code"))
-        };
-        all.push(Vec::from_iter(threads.iter().map(head)).join(", "));
-        all.extend(lines);
-    }
-    all
 }

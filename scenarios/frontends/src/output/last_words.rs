@@ -1,20 +1,28 @@
-//! Finds the reason for an exit in a program's last line, if that does not look like an error.
+//! Finds the reason for an exit in a program's last lines, if the very last does not look like an error.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use stormglass_harness::internal::{LogLevel, LogLine};
+use stormglass_harness::internal::{ErrorOrigin, LogLevel, LogLine};
 
 use super::errors::{is_exit_notice, names_obstacle};
 use super::native_stacks::is_part_of_stack;
 use super::text::{is_listed, words};
 use super::{LINE_LENGTH, without_colors};
 
-/// The number of lines that are kept, since lines such as "exiting" may follow the reason.
-const MAX_LINES: usize = 3;
+/// The number of lines in which a complaint is sought, since lines such as "exiting" may follow it.
+const COMPLAINT_LINES: usize = 3;
 
-/// A program that runs for longer after a line has survived what the line reports.
+/// A program that runs for longer after a complaint has survived it.
 const MAX_AGE: Duration = Duration::from_millis(50);
+
+/// The same for a line that is marked as an error. An orderly shutdown may follow that.
+const MAX_LINES: usize = 12;
+const MAX_AGE_OF_ERROR: Duration = Duration::from_secs(1);
+
+/// A line with at most this many words, of which one is listed here, only announces an exit.
+const MAX_NOTICE_WORDS: usize = 6;
+const EXIT_WORDS: &str = "aborting bye exit exited exiting shutdown shutting stopped stopping terminating";
 
 /// Further words by which a line without a level differs from ordinary output.
 const COMPLAINTS: &str = "bad broken corrupted damaged mismatch torn truncated unexpected unknown wrong";
@@ -42,12 +50,27 @@ impl LastWords {
         self.lines.push_back(Line { at, text: line.to_vec() });
     }
 
+    /// Adds the reason for an exit at `now` to its origin, unless that has a telling message.
+    pub(super) fn explain(&self, origin: &mut ErrorOrigin, now: Duration) {
+        if origin.message.is_none() {
+            origin.last_line = self.reason(now);
+        }
+        let has_reason = origin.message.as_deref().is_some_and(|message| !announces_exit(message));
+        let is_new = |error: &String| origin.last_line.as_ref() != Some(error);
+        if let Some(error) = self.error(now).filter(is_new)
+            && !has_reason
+            && origin.superseded.is_none()
+        {
+            origin.superseded = Some(Box::new(origin.clone()));
+            origin.message = Some(error);
+        }
+    }
+
     /// Returns the warning or complaint that the program has printed just before its exit at `now`.
-    pub(super) fn reason(&self, now: Duration) -> Option<String> {
-        let recent = self.lines.iter().filter(|line| line.at + MAX_AGE >= now);
-        let LogLine { level, message } = recent
-            .map(|line| LogLine::parse(&without_colors(&String::from_utf8_lossy(&line.text))))
-            .rfind(|line| !is_exit_notice(&line.message))?;
+    fn reason(&self, now: Duration) -> Option<String> {
+        let recent = self.lines.iter().rev().take(COMPLAINT_LINES).filter(|line| line.at + MAX_AGE >= now);
+        let LogLine { level, message } =
+            recent.map(Line::parse).find(|line| !is_exit_notice(&line.message))?;
         let is_reason = match level {
             Some(level) => level >= LogLevel::Warning,
             None if message.starts_with('{') => false,
@@ -55,4 +78,29 @@ impl LastWords {
         };
         is_reason.then_some(message)
     }
+
+    /// Returns the last error that the program has logged shortly before its exit at `now`.
+    fn error(&self, now: Duration) -> Option<String> {
+        let is_error = |LogLine { level, message }: &LogLine| match level {
+            Some(level) => *level >= LogLevel::Error,
+            None => {
+                !message.starts_with('{') && words(message).any(|word| is_listed(word, "error failed fatal"))
+            }
+        };
+        let recent = self.lines.iter().filter(|line| line.at + MAX_AGE_OF_ERROR >= now).map(Line::parse);
+        recent.filter(is_error).map(|line| line.message).rfind(|message| !announces_exit(message))
+    }
+}
+
+impl Line {
+    fn parse(&self) -> LogLine {
+        LogLine::parse(&without_colors(&String::from_utf8_lossy(&self.text)))
+    }
+}
+
+/// Returns whether a line says that the program exits, but not why, as `agent: Exit code: code=1` does.
+fn announces_exit(message: &str) -> bool {
+    let is_short = words(message).count() <= MAX_NOTICE_WORDS;
+    is_exit_notice(message)
+        || is_short && words(message).any(|word| is_listed(word, EXIT_WORDS)) && !names_obstacle(message)
 }

@@ -103,13 +103,10 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(Proce
         reader.borrow_mut().advance_to(world.now());
         let mut symptoms = reader.take().finish(exit);
         // With the codes in between, a shell reports the signal that has killed its child.
-        let is_unexplained = matches!(exit, Exit::Code(1..=128 | 160..))
-            && symptoms.origin.message.is_none()
-            && symptoms.origin.frames.is_empty();
-        let last_words = last_words.take();
-        if is_unexplained {
-            symptoms.origin.last_line = last_words.reason(world.now());
+        if matches!(exit, Exit::Code(1..=128 | 160..)) && symptoms.origin.frames.is_empty() {
+            last_words.borrow().explain(&mut symptoms.origin, world.now());
         }
+        last_words.take();
         observer(ProcessEnd { symptoms, ..ProcessEnd::new(exit, tail.take().into_text()) })
     })
 }

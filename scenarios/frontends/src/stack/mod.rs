@@ -3,6 +3,7 @@
 pub(crate) mod line_table;
 mod module;
 pub(crate) mod python;
+pub(crate) mod threads;
 
 use std::cell::RefCell;
 use std::fmt;

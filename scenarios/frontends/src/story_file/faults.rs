@@ -29,7 +29,7 @@ pub(super) struct Storm {
     pub(super) nodes: Vec<usize>,
     pub(super) sequence: Vec<Fault>,
     /// Whether the story leaves the duration to the seeds.
-    may_stretch: bool,
+    pub(super) may_stretch: bool,
     /// Whether the story lets seeds inject faults while the cluster forms.
     pub(super) may_begin_early: bool,
     pub(super) has_operator: bool,
@@ -143,9 +143,8 @@ impl Storm {
         forbid(early.map(|(_, step)| &step.nodes), "`printer` needs `on`, in this fault or an earlier one")
     }
 
-    /// Returns the weather of the storm after the time `from`.
-    pub(super) fn weather(&self, from: Duration) -> Weather {
-        let lasts = self.lasts - from;
+    /// Returns the weather of a storm, or a part of it, that has this length.
+    pub(super) fn weather(&self, lasts: Duration) -> Weather {
         let weather = self.kinds.iter().copied().fold(Weather::lasting(lasts, lasts), Weather::with);
         let weather = self.except.iter().copied().fold(weather, Weather::without);
         let weather =

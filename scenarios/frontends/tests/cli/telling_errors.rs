@@ -50,7 +50,7 @@ fn a_rare_error_precedes_timeouts() {
     let Some(folder) = story(&toml, &script) else { return };
     let ran = call(folder.path(), FUZZ).code(0);
     let lines = Vec::from_iter(ran.out.lines().filter(|line| line.contains(" × ")));
-    assert!(lines[0].ends_with("1 × \"no free list\" (1 without faults)"), "{}", ran.out);
+    assert!(lines[0].ends_with("1 × \"no free list\" (1 while no fault was active)"), "{}", ran.out);
     assert!(lines[1].ends_with("3 × no answer in time"), "{}", ran.out);
 }
 

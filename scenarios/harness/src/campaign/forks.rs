@@ -45,6 +45,8 @@ struct ServerState {
     process: io::Result<Arc<ForkServer>>,
     /// The number of consecutive runs that have passed. It begins so that one suffices, since nothing has failed yet.
     passes: Cell<u32>,
+    /// Whether a run has failed in a reused fork and passed in a new one. No fork is reused after that.
+    has_diverged: Cell<bool>,
 }
 
 impl ServerState {
@@ -95,6 +97,7 @@ impl WorkerForks {
         let start = |purpose| ServerState {
             process: ForkServer::start(purpose, STACK, &answer).map(Arc::new),
             passes: Cell::new(PASSES_BEFORE_REUSE - 1),
+            has_diverged: Cell::new(false),
         };
         let main = start(if has_trials { ForkPurpose::Trials } else { ForkPurpose::General });
         let for_threads = has_trials.then(|| start(ForkPurpose::Threads(process::prepare_fork_server)));
@@ -172,7 +175,9 @@ impl WorkerForks {
     fn attempt_with_reuse(&self, request: &RunRequest, fork: ForkMode) -> RunAttempt {
         let server = self.server(fork);
         let process = match &server.process {
-            Ok(process) if server.passes.get() >= PASSES_BEFORE_REUSE => process,
+            Ok(process) if server.passes.get() >= PASSES_BEFORE_REUSE && !server.has_diverged.get() => {
+                process
+            }
             _ => return self.attempt(request, fork),
         };
         let is_new = !process.has_waiting_fork();
@@ -181,12 +186,24 @@ impl WorkerForks {
             // The fork could not be kept for reuse, so preparing it was wasted. Wait before trying again.
             server.passes.set(0);
         }
-        let has_passed = attempt.outcome.verdict == Verdict::Holds && attempt.outcome.failures.is_empty();
-        if is_new || has_passed {
+        let has_passed =
+            |outcome: &RunResult| outcome.verdict == Verdict::Holds && outcome.failures.is_empty();
+        if is_new || has_passed(&attempt.outcome) {
             return attempt;
         }
         self.release_output(false);
-        self.attempt(request, fork)
+        let mut repeated = self.attempt(request, fork);
+        if attempt.outcome.verdict.is_failure() && has_passed(&repeated.outcome) {
+            server.has_diverged.set(true);
+            let note = format!(
+                "seed {} failed after other seeds in one process, but passes alone, so the test depends on state outside of \
+                 its run: {}",
+                request.seed,
+                attempt.outcome.signature().unwrap_or_default()
+            );
+            repeated.outcome.warn_of_outage(&note);
+        }
+        repeated
     }
 
     /// Prints the output that was held back, or drops it if the run is repeated.

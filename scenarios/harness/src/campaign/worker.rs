@@ -15,7 +15,7 @@ use stormglass_sim::{guard, mutant};
 
 use super::forks::WorkerForks;
 use super::limits::Limits;
-use super::protocol::{COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
+use super::protocol::{COSTS, HUNG, HUNG_IN, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::run::branch::BootSnapshots;
 use crate::run::fork::{self, ForkedRuns};
@@ -78,9 +78,10 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     // heap addresses in a mutant's fork are always the same.
     let (has_allocated, first_allocation) = channel();
     let no_thread = |error| CommandError::Internal(format!("a worker could not start its thread: {error}"));
+    let watched = servers.clone();
     let watch = move || {
         _ = has_allocated.send(());
-        report_hangs(&timeout_state)
+        report_hangs(&timeout_state, &watched)
     };
     thread("timeout").spawn(watch).map_err(no_thread)?;
     _ = first_allocation.recv();
@@ -105,11 +106,14 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
 }
 
 /// Tells the parent when a run exceeds its CPU time. Real time would be unreliable on a busy host.
-fn report_hangs(state: &WorkerState) -> ! {
+fn report_hangs(state: &WorkerState, servers: &[Arc<guard::ForkServer>]) -> ! {
     loop {
         std::thread::park_timeout(CHECK_INTERVAL);
         let hung = lock(&state.in_progress).take_if(|run| cpu_time() > run.cpu_deadline);
         if let Some(run) = hung {
+            if let Some(step) = servers.iter().find_map(|server| server.latest_step()) {
+                _ = send(&format!("{HUNG_IN}{}", step.replace('\n', " ")));
+            }
             _ = send(&format!("{HUNG}{}", run.index));
         }
     }

@@ -14,7 +14,9 @@ use crate::report::{self, Overview, SummaryDetail};
 use crate::run::source_coverage::LCOV_HEADER;
 use crate::story::Story;
 use crate::support::claims::resolve;
-use crate::support::{CommandError, CommandResult, FileKind, print_line, printable, shell_word, wrapped};
+use crate::support::{
+    CommandError, CommandResult, FileKind, WIDTH, first_that_fit, print_line, printable, shell_word, wrapped,
+};
 
 /// The size that GitHub accepts for the summary of one step, in bytes. It shows nothing of a larger one.
 const GITHUB_SUMMARY: u64 = 1 << 20;
@@ -141,7 +143,7 @@ impl ReportOptions {
             SummaryDetail { is_verbose: self.verbose, suggests_known: self.verbose || self.known.is_some() };
         let mut text = overview.summary(detail);
         if self.verbose {
-            text.extend(serial_tasks_note(overview.result));
+            text.extend(overview.result.stories.iter().filter_map(serial_tasks_note));
         }
         if std::env::var_os("GITHUB_ACTIONS").is_some() {
             text += &report::annotations(overview).join("\n");
@@ -153,23 +155,18 @@ impl ReportOptions {
     }
 }
 
-/// Returns what the stories have left untested that have passed while no tasks of tokio could overlap.
-fn serial_tasks_note(result: &CampaignResult) -> Option<String> {
-    let is_serial = |tally: &&StoryTally| {
-        let exercised = &tally.tested.exercised;
-        tally.holds == tally.runs && exercised.had_serial_tasks && !exercised.had_parallel_tasks
-    };
-    let names: Vec<_> =
-        result.stories.iter().filter(is_serial).map(|tally| printable(&tally.story)).collect();
-    let place = match result.stories.len() {
-        _ if names.is_empty() => return None,
-        1 => String::new(),
-        _ => format!(" in {}", names.join(", ")),
-    };
+/// Returns what a story has left untested that has passed while the tasks of tokio could not overlap on some nodes.
+fn serial_tasks_note(tally: &StoryTally) -> Option<String> {
+    let nodes = Vec::from_iter(tally.tested.exercised.serial_nodes.iter().cloned());
+    if tally.holds < tally.runs || nodes.is_empty() {
+        return None;
+    }
     let note = format!(
-        "not tested{place}: races between tokio's tasks, because each ran until it waited. Set `workers = 2` to let them overlap"
+        "not tested: races between tokio's tasks {} of {}, because each ran until it waited. Set `workers = 2` to let them overlap",
+        first_that_fit("on ", &nodes, WIDTH / 2),
+        tally.story
     );
-    Some(wrapped(&note, 0) + "\n")
+    Some(wrapped(&printable(&note), 0) + "\n")
 }
 
 impl From<ReportOptions> for PublishOptions {

@@ -324,9 +324,13 @@ impl ClusterTest {
                     self.clients.iter().find_map(|client| self.stage.world().failed_attempt(client.host));
                 let attempt = attempt.map(|attempt| format!("\n{}", attempt.text)).unwrap_or_default();
                 let errors = attempt + &describe_errors(&self.last_errors.borrow());
-                format!(
-                    "a client has had no answer, although there was no fault (`deadline` gives more time){errors}"
-                )
+                let has_struck = self.stage.world().activity(|activity| activity.has_injected_fault());
+                let when = if has_struck {
+                    " since the faults during the start"
+                } else {
+                    ", although there was no fault"
+                };
+                format!("a client has had no answer{when} (`deadline` gives more time){errors}")
             };
             let clients = || self.clients.iter().map(|client| client.name.clone()).collect();
             self.phases
@@ -355,7 +359,10 @@ impl ClusterTest {
 
 impl ClusterFrontEnd for ClusterTest {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
-        Box::pin(async { self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await })
+        Box::pin(async {
+            self.stage.context().faults.settle_disks(&self.server_nodes());
+            self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await
+        })
     }
 
     fn weather(&self) -> Option<Weather> {

@@ -17,7 +17,7 @@ use super::membership::{MemberList, MemberStatus, Membership};
 use super::state::StormState;
 use crate::support::{printable, span};
 
-/// The pause between two rounds of attempts doubles from the first value to the second.
+/// The pause between two rounds of attempts doubles from the first value to the second, or to a quarter of the time so far.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
@@ -198,7 +198,7 @@ impl Administrator {
         servers: &dyn Fn() -> Vec<NodeId>,
         is_final: &dyn Fn(&ActionEnd, Duration) -> bool,
     ) -> ActionEnd {
-        let (mut limit, mut pause) = (self.actions().first_timeout, FIRST_PAUSE);
+        let (mut limit, mut pause, began) = (self.actions().first_timeout, FIRST_PAUSE, self.world.now());
         loop {
             let mut has_timed_out = false;
             for server in servers() {
@@ -219,7 +219,8 @@ impl Administrator {
                 limit = limit.saturating_mul(2);
             }
             sleep(pause).await;
-            pause = MAX_PAUSE.min(2 * pause);
+            // A change that has taken long will hardly finish in the next moment, and each attempt may start a program.
+            pause = MAX_PAUSE.max((self.world.now() - began) / 4).min(2 * pause);
         }
     }
 
@@ -256,6 +257,18 @@ impl Administrator {
         let stopped = self.shared.borrow_mut().stopped.remove(&server);
         // End the effect that keeps the server down, which starts it.
         stopped.expect("an absent server is stopped").during(ready(())).await;
+        if self.shared.borrow().settles_disks {
+            drop(task::spawn(self.clone().settle_disk(server)));
+        }
+    }
+
+    /// Writes back what a new member has created in its first start, as is done for the first members before the storm.
+    async fn settle_disk(self, server: NodeId) {
+        let start = self.world.starts(server);
+        _ = timeout(READINESS, self.readiness(server)).await;
+        if self.world.starts(server) == start && self.shared.borrow().active.fault_of(server).is_none() {
+            _ = self.world.sync_container(server);
+        }
     }
 
     fn begin(&self, name: &str, target: NodeId, entry: Option<usize>) -> StartedAction {

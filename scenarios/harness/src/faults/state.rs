@@ -41,6 +41,8 @@ pub(crate) struct StormState {
     pub(crate) final_restart: Option<FinalRestart>,
     /// Whether clients perform generated operations, and so report their `progress`.
     pub(crate) has_workload: bool,
+    /// Whether what a server writes in its first start is made durable.
+    pub(crate) settles_disks: bool,
     pub(crate) actions: Actions,
     /// The effects that keep spare and removed servers down.
     pub(super) stopped: BTreeMap<NodeId, AppliedEffects>,

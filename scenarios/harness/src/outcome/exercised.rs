@@ -1,6 +1,6 @@
 //! Counts the runs for each setting, fault, action and operation that a story offers, so that the unused ones show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -34,12 +34,9 @@ pub(crate) struct UsageCounts {
     /// Whether some run has passed without a fault, although its story has not asked for that.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) passed_without_faults: bool,
-    /// Whether some run had tokio's multi-thread runtime, but no process in which tasks could overlap.
+    /// The nodes that had tokio's multi-thread runtime in some run, but no tasks that could overlap.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) had_serial_tasks: bool,
-    /// Whether some run had a process in which they could.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(crate) had_parallel_tasks: bool,
+    pub(crate) serial_nodes: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,7 +45,33 @@ pub(crate) struct ValueCounts {
     pub(crate) failed: u64,
 }
 
+/// Something that some runs of a story have and others lack.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RunFeature {
+    Condition { dimension: String, value: String },
+    Setting { name: String, value: String },
+    Fault(String),
+}
+
 impl UsageCounts {
+    /// Returns the number of runs with each feature, without the features that no run had.
+    pub(crate) fn features(&self) -> BTreeMap<RunFeature, u64> {
+        let mut all = BTreeMap::new();
+        for (dimension, values) in &self.conditions {
+            let feature =
+                |value: &String| RunFeature::Condition { dimension: dimension.clone(), value: value.clone() };
+            all.extend(values.iter().map(|(value, counts)| (feature(value), counts.runs)));
+        }
+        for (name, values) in &self.settings {
+            let feature = |value: &String| RunFeature::Setting { name: name.clone(), value: value.clone() };
+            all.extend(values.iter().map(|(value, counts)| (feature(value), counts.runs)));
+        }
+        all.extend(self.faults.iter().map(|(kind, runs)| (RunFeature::Fault(kind.clone()), *runs)));
+        all.retain(|_, runs| *runs > 0);
+        all
+    }
+
     /// Marks the values of all settings and conditions as having failed. Call it on the counts of a single failed run.
     pub(crate) fn fail(&mut self) {
         let by_name = self.settings.values_mut().chain(self.conditions.values_mut());
@@ -61,8 +84,7 @@ impl UsageCounts {
         add_values(&mut self.settings, &other.settings);
         add_values(&mut self.conditions, &other.conditions);
         self.passed_without_faults |= other.passed_without_faults;
-        self.had_serial_tasks |= other.had_serial_tasks;
-        self.had_parallel_tasks |= other.had_parallel_tasks;
+        self.serial_nodes.extend(other.serial_nodes.iter().cloned());
         for (dimension, values) in &other.excluded_conditions {
             let reasons = self.excluded_conditions.entry(dimension.clone()).or_default();
             for (value, reason) in values {

@@ -83,6 +83,21 @@ impl Failure {
         self
     }
 
+    /// Makes this stall stand for `effect`, a stall that it has caused. The ids of both still match.
+    pub(crate) fn in_place_of(mut self, effect: Failure) -> Failure {
+        let mut last = &mut self.identity;
+        while let FailureSignature::Stall { superseded, .. } = last {
+            match superseded {
+                Some(next) => last = next,
+                None => {
+                    *superseded = Some(Box::new(effect.identity));
+                    break;
+                }
+            }
+        }
+        self
+    }
+
     /// Adds the last output line of a program that keeps exiting to a `Stall` signature that has no error message.
     pub(crate) fn after_line(mut self, line: Option<String>) -> Failure {
         if let FailureSignature::Stall { error: None, last_line, .. } = &mut self.identity {
@@ -113,8 +128,8 @@ impl Failure {
 
     /// Returns the current id, followed by those that earlier versions gave to this failure.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        let unmasked = self.identities().filter_map(|signature| signature.unmasked_id());
-        self.identities().map(|signature| signature.id()).chain(unmasked)
+        let earlier = self.identities().flat_map(|signature| signature.earlier_ids());
+        self.identities().map(|signature| signature.id()).chain(earlier)
     }
 
     /// Returns the ids by which a file of known failures can accept this failure.
@@ -186,6 +201,21 @@ mod tests {
         assert_eq!(ids[0], id_of("stall: it ends: c: bad line #"));
         assert!(ids.contains(&id_of("stall: it ends: c: ")));
         assert!(ids.contains(&id_of("stall: it ends: c: bad line \"# spare")));
+    }
+
+    #[test]
+    fn a_stall_keeps_the_ids_of_its_effect_and_of_its_masked_body() {
+        let stall = |claim, error: &str| {
+            Failure::new(Verdict::Liveness, Violation::new("converges", claim, ""))
+                .stuck("db", Some(error.into()))
+        };
+        let effect = stall("the backup ends", "refused");
+        let ids =
+            Vec::from_iter(stall("it is ready", r#"{"error":"no log"}"#).in_place_of(effect.clone()).ids());
+        assert_ne!(ids[0], stall("it is ready", r#"{"error":"no index"}"#).identity.id());
+        assert!(
+            ids.contains(&effect.identity.id()) && ids.contains(&stall("it is ready", "{}").identity.id())
+        );
     }
 
     #[test]

@@ -3,6 +3,9 @@
 /// The number of characters of a message that are compared.
 const MAX_LENGTH: usize = 160;
 
+/// The fields in which services put the text of an error.
+const MESSAGE_FIELDS: &str = "cause description detail err errmsg error error_description error_message errormessage message msg reason title";
+
 /// Replaces the variable parts of a message with `#`: words with a digit, temporary paths, quoted
 /// words, and text in square or curly brackets. For example, `db2 lost 3, 4` becomes `# lost #`.
 ///
@@ -46,6 +49,28 @@ pub(super) fn without_records(message: &str) -> String {
         rest = after;
     }
     without_values(&(masked + rest))
+}
+
+/// Like `without_records`, but keeps the messages in a JSON object, such as the body of an HTTP error. They follow the rest.
+pub(super) fn with_json_messages(message: &str) -> String {
+    let mut masked = without_records(message);
+    // The body may be cut off, or printed with escaped or single quotes, so no parser of JSON would accept it.
+    let body = message.split_once('{').map_or("", |(_, body)| body).replace('\\', "");
+    for (at, quote) in body.match_indices(['"', '\'']) {
+        let Some((name, rest)) = body[at + 1..].split_once(quote) else { continue };
+        let is_message = MESSAGE_FIELDS.split(' ').any(|field| name.eq_ignore_ascii_case(field));
+        let value = rest.trim_start().strip_prefix(':').and_then(|it| it.trim_start().strip_prefix(quote));
+        if let Some(value) = value.filter(|_| is_message) {
+            // A quote within the message is followed by more of it.
+            let ends = [format!("{quote},"), format!("{quote}}}"), format!("{quote} }}")];
+            let end = ends.iter().filter_map(|end| value.find(end)).min().unwrap_or(value.len());
+            let text = without_records(&value[..end]);
+            if !masked.contains(&text) {
+                masked.extend([": ", &text]);
+            }
+        }
+    }
+    masked
 }
 
 /// Returns whether a quoted text begins with an identifier or mostly consists of values, and is no nested error.
@@ -160,6 +185,22 @@ mod tests {
             ["Io { why: \"log 7 is gone\" }", "\"10.0.0.3:70 10.0.0.4:70: reset\"", "it's '3 of 5 lost'"]
         {
             assert_eq!(without_records(message), without_values(message));
+        }
+    }
+
+    #[test]
+    fn the_messages_in_a_json_body_stay() {
+        for (message, masked) in [
+            (
+                r#"500 {"error":"Internal","message":"part 7 is gone","id":"x"}"#,
+                "#: Internal: part # is gone",
+            ),
+            (r#"OSError("500 b'{\"error\": \"shard \\"a\\" is closed\"}'")"#, ": shard # is closed"),
+            ("HTTPError: {'detail': 'no leader', 'value': 'alice and bob'}", "HTTPError: #: no leader"),
+            (r#"{"errors":[{"code":5,"reason":"the log is cut of"#, "#: the log is cut of"),
+            (r#"lost {"key":"a","value":"some text"}"#, "lost #"),
+        ] {
+            assert!(with_json_messages(message).ends_with(masked), "{}", with_json_messages(message));
         }
     }
 

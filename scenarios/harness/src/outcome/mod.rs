@@ -22,6 +22,7 @@ mod reworded;
 mod setting_rules;
 mod signature;
 mod story_kind;
+mod stuck_node;
 mod symptoms;
 mod tested;
 pub(crate) mod verdict;
@@ -47,7 +48,7 @@ pub(crate) use examination::{
     Baseline, BaselineSource, Capability, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts,
     Suspicions, WorkingShare,
 };
-pub(crate) use exercised::UsageCounts;
+pub(crate) use exercised::{RunFeature, UsageCounts};
 pub(crate) use experiment::Experiment;
 pub use failure::Failure;
 pub(crate) use failure::{StallCause, Tolerance};
@@ -61,6 +62,7 @@ pub(crate) use pass::{PassPlan, RehearsalPlan, Repetitions, RunPass};
 pub(crate) use phase_costs::PhaseCosts;
 pub use result::RunResult;
 pub(crate) use setting_rules::{PinnedSettings, SettingRules};
+pub(crate) use stuck_node::StuckNode;
 pub use symptoms::{FailedTest, SignaturePair, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
 

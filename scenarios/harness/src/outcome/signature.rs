@@ -7,7 +7,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::mask::{without_numbered_names, without_operands, without_records, without_values};
+use super::mask::{
+    with_json_messages, without_numbered_names, without_operands, without_records, without_values,
+};
 use super::{Verdict, Violation, ViolationKind};
 use crate::support::inputs::hash_text;
 
@@ -79,7 +81,7 @@ pub enum FailureSignature {
         /// The operation that keeps failing with `error`. It is ignored when signatures are compared.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         operation: Option<String>,
-        /// The signature with the less telling error by which version 0.2.2 identified the stall.
+        /// The less telling signature by which an earlier version identified the stall.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         superseded: Option<Box<FailureSignature>>,
     },
@@ -131,7 +133,7 @@ impl FailureSignature {
     ///
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
-        self.key_with(without_records)
+        self.key_with(with_json_messages)
     }
 
     /// `mask` removes the values from a program's last error.
@@ -208,13 +210,17 @@ impl FailureSignature {
     /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
     /// same when a Rust panic moves to another line of its file.
     pub fn id(&self) -> String {
-        self.id_with(comparable, without_records)
+        self.id_with(comparable, with_json_messages)
     }
 
-    /// Returns the id that earlier versions gave to this signature, if it differs. They masked neither quoted records,
-    /// nor names such as `node3` in a panic.
-    pub(super) fn unmasked_id(&self) -> Option<String> {
-        Some(self.id_with(Violation::clone, without_values)).filter(|id| *id != self.id())
+    /// Returns the other ids that earlier versions gave to this signature. They masked all of a JSON body, and the oldest
+    /// masked neither quoted records nor names such as `node3` in a panic.
+    pub(super) fn earlier_ids(&self) -> Vec<String> {
+        let mut ids =
+            vec![self.id_with(comparable, without_records), self.id_with(Violation::clone, without_values)];
+        ids.dedup();
+        ids.retain(|id| *id != self.id());
+        ids
     }
 
     fn id_with(&self, mask_panic: fn(&Violation) -> Violation, mask: fn(&str) -> String) -> String {
@@ -263,7 +269,8 @@ pub struct ErrorOrigin {
     /// The source code of a failed assertion. It is compared exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
-    /// What version 0.2.2 identified the exit by: an exception that the program had survived, or a native frame.
+    /// What an earlier version identified the exit by: an exception that the program had survived, a native frame, or a
+    /// last line that only announces the exit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub superseded: Option<Box<ErrorOrigin>>,
 }
@@ -305,11 +312,11 @@ mod tests {
             violation: Violation { place: Some("a.rs:1:1".into()), ..Violation::new("panic", message, "") },
         };
         let [one, other] = ["T7-N2 of node1 is stale", "T1234-N3 of node2 is stale"].map(of);
-        assert!(one.key() == other.key() && one.id() == other.id() && one.unmasked_id().is_some());
+        assert!(one.key() == other.key() && one.id() == other.id() && one.earlier_ids().len() == 1);
         let [one, other] = [9, 1234].map(|index| of(&format!("index: {index}, ").repeat(20)));
-        assert!(one.key() == other.key() && one.id() == other.id() && other.unmasked_id().is_some());
+        assert!(one.key() == other.key() && one.id() == other.id() && other.earlier_ids().len() == 1);
         for constant in ["I4 is violated", "SAFE2: no", "assertion failed: x1 > 0", "a u64, 7 Utf8Error"] {
-            assert_eq!(of(constant).unmasked_id(), None);
+            assert!(of(constant).earlier_ids().is_empty());
         }
     }
 

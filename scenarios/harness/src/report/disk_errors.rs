@@ -72,17 +72,32 @@ fn is_down_after_power_loss(outcome: &RunResult) -> bool {
 
 /// Returns the edit that leaves out all these kinds. One may not be enough, since shrinking may have run out of time.
 fn way_to_leave_out(errors: &[DiskError], story_kind: StoryKind) -> Option<String> {
-    let names = Vec::from_iter(errors.iter().map(|error| format!("\"{}\"", error.kind.written()))).join(", ");
+    let kinds = Vec::from_iter(errors.iter().map(|error| error.kind));
     let edit = match (story_kind, errors.first()?.is_drawn) {
-        (StoryKind::StoryFile, true) => format!("add to [faults]: `except = [{names}]`"),
+        (_, true) => edit_without(&kinds, story_kind)?,
         (StoryKind::StoryFile, false) => {
-            format!("remove it from the `sequence`; for random faults, write `except = [{names}]`")
-        }
-        (StoryKind::Linked | StoryKind::Executables, true) => {
-            let calls = errors.iter().map(|error| format!(".without(weather::Kind::{:?})", error.kind));
-            format!("add to the weather: `{}`", String::from_iter(calls))
+            format!("remove it from the `sequence`; for random faults, write {}", except(&kinds))
         }
         _ => return None,
     };
     Some(format!("  if your system need not survive this, {edit}"))
+}
+
+/// Returns the edit with which a test's random faults lack these kinds.
+pub(super) fn edit_without(kinds: &[Kind], story_kind: StoryKind) -> Option<String> {
+    match story_kind {
+        StoryKind::StoryFile => Some(format!("add to [faults]: {}", except(kinds))),
+        StoryKind::Linked | StoryKind::Executables => {
+            let calls = kinds.iter().map(|kind| format!(".without(weather::Kind::{kind:?})"));
+            Some(format!("add to the weather: `{}`", String::from_iter(calls)))
+        }
+        _ => None,
+    }
+}
+
+fn except(kinds: &[Kind]) -> String {
+    format!(
+        "`except = [{}]`",
+        Vec::from_iter(kinds.iter().map(|kind| format!("\"{}\"", kind.written()))).join(", ")
+    )
 }

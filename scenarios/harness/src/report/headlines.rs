@@ -56,6 +56,15 @@ pub(super) fn failing_operation(failure: &Failure) -> Option<String> {
     Some(format!("{} keeps failing: {}", operation.as_ref()?, error.as_ref()?))
 }
 
+/// Names the node and the error to which a stall of a Rust test is put down. The witness of a story file quotes these.
+pub(super) fn repeated_error(failure: &Failure, profile: StoryKind) -> Option<String> {
+    let FailureSignature::Stall { role, operation: None, error: Some(error), .. } = &failure.identity else {
+        return None;
+    };
+    let is_timeout = matches!(failure.violation.kind(), ViolationKind::Converges | ViolationKind::Limit);
+    (is_timeout && profile == StoryKind::Linked).then(|| format!("{role} keeps logging: {error}"))
+}
+
 /// Returns the titles of all failures of a run.
 pub fn titles(outcome: &RunResult) -> String {
     outcome.failures.iter().map(|failure| title(failure, outcome)).collect::<Vec<_>>().join("; ")

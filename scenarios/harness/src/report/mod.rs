@@ -3,6 +3,7 @@
 mod aliases;
 mod comparison;
 mod disk_errors;
+mod dominant;
 mod file_system;
 mod headlines;
 pub(crate) mod html;

@@ -134,7 +134,9 @@ impl<'a> StoryOverview<'a> {
         reports.order_by_key(|report| (report.known.is_some(), Reverse(report.runs.map(|runs| runs.count))));
         let mut warnings = tally.warnings.clone();
         warnings.extend(tally.untested_lines().into_iter().filter(|line| !tally.warnings.contains(line)));
-        if tally.ended_early > 0 && !tally.known.is_empty() {
+        if let Some(warning) = reports.iter().find_map(|report| super::dominant::warning(report, tally)) {
+            warnings.push(warning);
+        } else if tally.ended_early > 0 && !tally.known.is_empty() {
             let runs = counted(tally.ended_early, "run");
             warnings.push(format!("{runs} ended at a failure, before the last checks"));
         }

@@ -119,7 +119,9 @@ fn error_line(error: &RankedError<'_>) -> String {
     match without_faults {
         _ if error.is_of_simulator => format!("no result of {subjects}: {count} × {text}"),
         0 => format!("errors of {subjects}: {count} × \"{text}\""),
-        _ => format!("errors of {subjects}: {count} × \"{text}\" ({without_faults} without faults)"),
+        _ => {
+            format!("errors of {subjects}: {count} × \"{text}\" ({without_faults} while no fault was active)")
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use owo_colors::{OwoColorize, Style};
 
-use super::headlines::{failing_operation, witness_as_headline};
+use super::headlines::{failing_operation, repeated_error, witness_as_headline};
 use super::{command, title, witness};
 use crate::outcome::result::run_name;
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Verdict, ViolationKind as Kind};
@@ -81,7 +81,8 @@ fn indented(lines: &[String]) -> String {
 /// Returns the lines below the headline of a failure: its cause, its witness, clues, and the run's other failures.
 fn evidence(outcome: &RunResult) -> Vec<String> {
     let Some(violation) = outcome.violation() else { return Vec::new() };
-    let mut lines: Vec<_> = outcome.failures.first().and_then(failing_operation).into_iter().collect();
+    let cause = |failure| failing_operation(failure).or_else(|| repeated_error(failure, outcome.profile));
+    let mut lines: Vec<_> = outcome.failures.first().and_then(cause).into_iter().collect();
     let lines_in_headline = usize::from(witness_as_headline(violation, outcome.profile).is_some());
     lines.extend(failed_tests(outcome).into_iter().chain(witness(violation)).skip(lines_in_headline));
     for clue in outcome.clues.iter().filter(|clue| clue.is_relevant) {

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::faults::log::LoggedFault;
 use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
-use crate::outcome::{Failure, PhaseCosts, RunResult, StoryKind, Verdict, Violation};
+use crate::outcome::{Failure, PhaseCosts, RunResult, StoryKind, StuckNode, Verdict, Violation};
 use crate::story::Story;
 use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
 use crate::story::context::{RunContext, SeedAndSchedule};
@@ -45,7 +45,8 @@ impl EndedRun<'_> {
         let executables = sim.executables();
         evidence.note_executed(&executables.usage);
         let activity = sim.activity();
-        let task_mode = sim.task_mode();
+        let serial_nodes = sim.serial_nodes();
+        let stuck_node = StuckNode::among(sim.repeated_lines());
         let missing_points = sim.missing_points();
         let costs = PhaseCosts::new(sim.phase_costs());
         let file_system = sim.file_system_relied_on();
@@ -62,11 +63,13 @@ impl EndedRun<'_> {
         }
 
         // Decide the verdict.
-        let (failures, mut collected) = self.check(request.traces_history && story_kind.has_code_in_worker());
+        let (mut failures, mut collected) =
+            self.check(request.traces_history && story_kind.has_code_in_worker());
+        stuck_node.inspect(|node| node.take_blame_for_limit(&mut failures));
         collected.facts.ended_at = self.world.now;
         collected.examination.suspicions.clients = collected.facts.client_roles();
         let extent = self.extent();
-        let exercised = exercised::of(context, &collected.facts, &activity, task_mode);
+        let exercised = exercised::of(context, &collected.facts, &activity, serial_nodes);
         // A Rust story without servers, such as a test of threads, may have nothing for a fault to strike.
         let lacks_faults = activity.faults.is_empty()
             && story.is_of_user()

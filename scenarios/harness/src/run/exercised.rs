@@ -1,7 +1,8 @@
 //! Finds which of its settings, faults, actions and operations a run has used. Each gets a count of 1 if it was used,
 //! and 0 if it was only possible, so that the sums of a campaign show what no run has exercised.
 
-use stormglass_sim::activity::{Activity, TaskMode};
+use stormglass_checker::CollectByInsert;
+use stormglass_sim::activity::Activity;
 
 use crate::outcome::UsageCounts;
 use crate::outcome::verdict::Evidence;
@@ -17,13 +18,10 @@ pub(super) fn of(
     context: &RunContext,
     evidence: &Evidence,
     activity: &Activity,
-    tasks: TaskMode,
+    serial_nodes: Vec<String>,
 ) -> UsageCounts {
-    let mut usage = UsageCounts {
-        had_serial_tasks: tasks == TaskMode::Serial,
-        had_parallel_tasks: tasks == TaskMode::Parallel,
-        ..UsageCounts::default()
-    };
+    let mut usage =
+        UsageCounts { serial_nodes: serial_nodes.into_iter().collect_by_insert(), ..UsageCounts::default() };
     for (name, drawn) in &*context.settings() {
         let counts = usage.settings.entry(name.clone()).or_default();
         for value in &drawn.values {

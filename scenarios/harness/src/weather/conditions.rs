@@ -85,7 +85,7 @@ const TABLE: &[ConditionRow] = {
         row(Cancellation, PatientClients,  "off",      [9, 8],   ""),
         row(Cancellation, AbandonedCalls,  "on",       [3, 4],   "clients abandon some calls"),
         row(Start,        FormedCluster,   "formed",   [10, 10], ""),
-        row(Start,        FormingCluster,  "forming",  [2, 2],   "faults begin while the cluster forms"),
+        row(Start,        FormingCluster,  "forming",  [2, 2],   "faults begin before the cluster has formed and settled its disks"),
         row(Watch,        BriefWatch,      "brief",    [4, 4],   ""),
         row(Watch,        LongWatch,       "long",     [8, 8],   "sparse requests continue for minutes after the recovery"),
     ]

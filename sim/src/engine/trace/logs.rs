@@ -153,6 +153,9 @@ fn write(level: LogLevel, level_name: &str, target: &str, message: &str) {
             world.annotate("log", context.node.get(), |line| {
                 line.text("level", level_name).text("target", target).text("message", message);
             });
+            if is_heard(level) && matches!(level_name, "WARN" | "ERROR") {
+                world.count_line(context.node.get(), message, true);
+            }
             drop(world);
             // Any other message is formatted only for a trace, which must not change the run.
             if is_heard(level) && context.node.get() != NodeId::WORLD && events::are_awaited() {

@@ -58,6 +58,9 @@ pub(crate) fn collect(stream: Standard, bytes: &[u8]) -> bool {
         if panics::is_unrecorded() && !context.fenced.get() {
             world.record_panic_output(node, bytes);
         }
+        if is_heard && node != NodeId::WORLD {
+            lines.iter().for_each(|line| world.count_line(node, &plain(line), false));
+        }
         drop(world);
         if is_heard && node != NodeId::WORLD && events::are_awaited() {
             for line in lines {

@@ -79,10 +79,7 @@ impl Running {
 
     /// Closes the files of a process that has ended or crashed.
     pub(super) fn release(&self) {
-        // A preempted thread may release a lock that it shares with the test, but never gets to wake those who wait for it.
-        if points::run_on(|thread| std::ptr::eq(&*thread.running, self)) {
-            guard::unguarded(|| LINKED.kernel.futexes.wake_all());
-        }
+        points::run_on_before_stop(|thread| std::ptr::eq(&*thread.running, self));
         LINKED.parked.forget(self);
         if let Some(mapped) = self.blocks.take_total() {
             let threads = LINKED.threads.borrow();

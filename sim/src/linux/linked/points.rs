@@ -1,7 +1,7 @@
 //! The preemption points of linked processes. The kernel decides at which of them a thread switches.
 //!
 //! A process shares the heap with the test, and may be preempted while it holds a lock that both use. So a preempted thread *runs
-//! on* to its next call before its process ends, and when code that cannot wait needs a lock.
+//! on* to its next call before its process ends or is paused, and when code that cannot wait needs a lock.
 
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
@@ -126,6 +126,8 @@ fn make(thread: &'static Thread, switch: Switch) {
         thread.running.last_switch.set(Some(thread.in_kernel.tid));
     }
     LINKED.preempted.borrow_mut().push(thread);
+    let end_preemptions = |node| run_on_before_stop(|thread| thread.running.process.node == node);
+    CONTEXT.with(|context| context.end_preemptions.set(Some(end_preemptions)));
     let mut happens = pin!(switch.happen());
     wait(poll_fn(|cx| {
         if points.run_on.get().is_some() {
@@ -194,6 +196,14 @@ impl Thread {
         while self.points.run_on.get().is_some() {
             thread::pause();
         }
+    }
+}
+
+/// Lets threads that are about to stop [`run_on`]. One may release a shared lock, but then stops before it has woken those
+/// who wait for it. So all waiters are woken, which Linux may do at any time.
+pub(super) fn run_on_before_stop(is_meant: impl Fn(&Thread) -> bool) {
+    if run_on(is_meant) {
+        guard::unguarded(|| LINKED.kernel.futexes.wake_all());
     }
 }
 

@@ -88,7 +88,7 @@ impl Run {
             self.stage.context().conditions.skip_forming(obstacle_to_early_faults(self.setup)?);
             return None;
         }
-        let weather = storm.weather(Default::default());
+        let weather = storm.weather(storm.lasts);
         let targets = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.member.is_job);
         let early = EarlyFaults { weather, servers: targets.map(|node| node.id).collect() };
         self.stage.context().faults.draws_early_faults(weather).then_some(early)

@@ -1,6 +1,7 @@
 //! The steps of a story file from the storm on, which the shared phases call.
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -43,7 +44,7 @@ impl ClusterFrontEnd for Started {
 
     fn weather(&self) -> Option<Weather> {
         let storm = self.run.setup.storm.as_ref().filter(|storm| storm.sequence.is_empty())?;
-        Some(storm.weather(Duration::ZERO))
+        Some(storm.weather(storm.lasts))
     }
 
     fn targets_of(&self, kind: Kind) -> Vec<NodeId> {
@@ -119,17 +120,40 @@ impl Started {
         }
         run.wait_for_announcement(self.clients.iter().map(|client| client.member)).await;
         sleep(storm.after).await;
+        let lasts = self.finish_start(storm).await;
         run.show_phase("the storm begins");
         if run.can_stop_faults() {
-            run.storm_with_quiet_periods(storm.lasts, async |from| self.storm_from(storm, from).await).await;
+            run.storm_with_quiet_periods(lasts, async |from| self.storm_from(storm, from..lasts).await).await;
         } else {
-            self.storm_from(storm, Duration::ZERO).await;
+            self.storm_from(storm, Duration::ZERO..lasts).await;
         }
         run.show_phase("the storm ends, and the recovery begins");
     }
 
-    /// Injects the faults that come after the time `from` of the storm.
-    async fn storm_from(&self, storm: &Storm, from: Duration) {
+    /// In a seed with the condition `formed`, waits until the cluster works, and settles its disks. Returns the length of
+    /// the storm.
+    async fn finish_start(&self, storm: &Storm) -> Duration {
+        let (run, mut lasts) = (&self.run, storm.lasts);
+        if storm.kinds.is_empty()
+            || !storm.sequence.is_empty()
+            || !run.stage.context().conditions.starts_formed()
+        {
+            return lasts;
+        }
+        // A client with work of its own might finish it meanwhile.
+        if storm.may_begin_early && self.workload.is_some() && !self.may_change_members() {
+            let factor = run.phases.await_first_answer().await;
+            lasts *= if storm.may_stretch { factor } else { 1 };
+        }
+        if !run.setup.tests_first_start {
+            run.stage.context().faults.settle_disks(&Vec::from_iter(self.nodes.iter().map(|node| node.id)));
+        }
+        lasts
+    }
+
+    /// Injects the faults of this part of the storm.
+    async fn storm_from(&self, storm: &Storm, part: Range<Duration>) {
+        let (from, lasts) = (part.start, part.end - part.start);
         let Started { run, nodes, clients, has_endless_work, .. } = self;
         let own_nodes = clients.iter().filter(|client| !client.started.is_guest);
         let mut hosts = Vec::from_iter(own_nodes.map(|client| client.started.host));
@@ -145,7 +169,7 @@ impl Started {
             let strikes = storm.sequence.iter().filter_map(|fault| fault.strike(run.world, from)).collect();
             return run.stage.inject(strikes, &servers, &hosts).await;
         }
-        let weather = storm.weather(from).may_outlast_clients(!has_endless_work && !clients.is_empty());
+        let weather = storm.weather(lasts).may_outlast_clients(!has_endless_work && !clients.is_empty());
         let leader_line = run.setup.nodes.iter().find_map(|node| match &node.leader {
             Some(Condition::Text(text)) => Some(text.as_str()),
             _ => None,
@@ -155,7 +179,7 @@ impl Started {
             return run.stage.storm(weather, &servers, &hosts).await;
         }
         let faults = &run.stage.context().faults;
-        let planned_end = faults.busy_time() + storm.lasts - from;
+        let planned_end = faults.busy_time() + lasts;
         let dependencies = &self.dependencies(&servers);
         faults.storm_of_application(weather, &servers, &hosts, dependencies).await;
         self.overtime.set(faults.busy_time().saturating_sub(planned_end));

@@ -17,7 +17,7 @@ use stormglass_sim::guard;
 use self::clock::WorkerClock;
 use super::exit_status::{self, ExitCause, HangLimit};
 use super::limits::Limits;
-use super::protocol::{self, COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
+use super::protocol::{self, COSTS, HUNG, HUNG_IN, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::RunResult;
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
@@ -78,6 +78,8 @@ pub(super) struct WorkerProcess {
     ready: bool,
     /// The exceeded limit, if the worker was killed because its run hung.
     hung: Option<HangLimit>,
+    /// The latest step of that run, if the worker has named it.
+    hung_in: Option<String>,
     /// The maximum CPU time for the current run.
     timeout: Duration,
     limits: Limits,
@@ -127,6 +129,7 @@ impl WorkerProcess {
             clock: WorkerClock::default(),
             ready: false,
             hung: None,
+            hung_in: None,
             timeout: limits.timeout(),
             limits,
             stdout_closed: None,
@@ -211,6 +214,8 @@ impl WorkerProcess {
             self.timeout = Duration::from_millis(millis);
         } else if let Some(costs) = message.strip_prefix(COSTS) {
             self.costs.add(&serde_json::from_str(costs)?);
+        } else if let Some(step) = message.strip_prefix(HUNG_IN) {
+            self.hung_in = Some(step.to_owned());
         } else if let Some(index) = message.strip_prefix(HUNG) {
             // The run may have been answered since.
             if index.parse() == Ok(self.answered) && !self.requests.is_empty() {
@@ -229,7 +234,7 @@ impl WorkerProcess {
         self.charge(seconds);
         self.clock = WorkerClock::default();
         // If the worker was killed for this run, that says nothing about the next one.
-        self.hung = None;
+        (self.hung, self.hung_in) = (None, None);
         self.timeout = self.limits.timeout();
         self.answered += 1;
         Ok(self.requests.pop_front().map(|request| (request, outcome)))
@@ -292,7 +297,10 @@ impl WorkerProcess {
         }
         // A dead worker cannot report its CPU time. Count its clock instead, so that a CPU budget still runs out.
         self.charge(self.clock.elapsed().as_secs_f64());
-        let (verdict, violation) = exit_status::classify(self.hung, status, &output);
+        let (verdict, mut violation) = exit_status::classify(self.hung, status, &output);
+        violation
+            .witness
+            .extend(self.hung.and(self.hung_in.as_ref()).map(|step| format!("\nlast seen running: {step}")));
         let outcome = exit_status::outcome(&request, verdict, violation, &output);
         Ok((Some((request, ExitCause::Run(Box::new(outcome)))), requests))
     }

@@ -17,6 +17,7 @@ fn witness(events: Vec<WorkerEvent>) -> String {
         clock: WorkerClock::default(),
         ready: true,
         hung: None,
+        hung_in: None,
         timeout: Duration::from_secs(1),
         limits: Limits { timeout: Some(Duration::from_secs(1)), memory: 0, any_addresses: false },
         stdout_closed: None,

@@ -8,7 +8,7 @@ use stormglass_sim::Schedule;
 
 use super::{StoryTally, add_counts, read_counts};
 use crate::campaign::{FailureRate, KnownFailures, RunRequest};
-use crate::outcome::{Failure, RunResult};
+use crate::outcome::{Failure, RunFeature, RunResult};
 
 /// The number of seeds that are listed for one failure.
 const SEEDS_PER_FAILURE: usize = 20;
@@ -30,6 +30,9 @@ pub(crate) struct FailureGroup {
     /// The number of runs with this failure, per fault strategy.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) strategies: BTreeMap<String, u64>,
+    /// The conditions, settings and kinds of faults that all these runs had.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) common: Vec<RunFeature>,
     /// The lowest seeds that failed.
     pub(crate) seeds: Vec<u64>,
     /// The run with the lowest seed.
@@ -94,6 +97,7 @@ impl FailureGroup {
         self.count += other.count;
         add_counts(&mut self.schedules, &other.schedules);
         add_counts(&mut self.strategies, &other.strategies);
+        self.common.retain(|feature| other.common.contains(feature));
         self.seeds.extend(&other.seeds);
         self.seeds.sort_unstable();
         self.seeds.truncate(SEEDS_PER_FAILURE);
@@ -121,6 +125,7 @@ impl StoryTally {
             count: 1,
             schedules: BTreeMap::from([(schedule, 1)]),
             strategies: outcome.tested.strategies.clone(),
+            common: outcome.tested.exercised.features().into_keys().collect(),
             seeds: vec![seed],
             first: outcome.clone(),
             findings: vec![sample.clone()],

@@ -17,6 +17,7 @@ mod driver;
 mod evidence;
 mod examiner;
 mod fault_advice;
+mod first_answer;
 mod idle;
 mod load;
 mod meter;
@@ -274,6 +275,7 @@ impl Phases {
         } else {
             front_end.inject_faults().await;
         }
+        self.blame_unready_servers(participants);
         // The list is empty unless the test declares changes of members.
         if self.faults.member_list().initial_size() > 0 {
             // The recovery begins when the members are back.
@@ -284,11 +286,17 @@ impl Phases {
         self.meter.with(|availability| availability.begin_recovered(self.world.now() + self.plan.recovery));
     }
 
-    /// Waits for all members but those whose data the storm has destroyed.
-    pub async fn wait_until_ready(&self, servers: &[Rc<dyn Server>], claim: &str) {
+    /// Returns the members, without those whose data the storm has destroyed.
+    fn expected_to_be_ready(&self, servers: &[Rc<dyn Server>]) -> Vec<Rc<dyn Server>> {
         let members = self.faults.member_list();
         let mut servers = servers.to_vec();
         servers.retain(|server| !self.stage.is_damaged(server.id()) && members.is_member(server.id()));
+        servers
+    }
+
+    /// Waits for all members but those whose data the storm has destroyed.
+    pub async fn wait_until_ready(&self, servers: &[Rc<dyn Server>], claim: &str) {
+        let servers = self.expected_to_be_ready(servers);
         let describe = || {
             let obstacles = participants::describe_obstacles(self.world, &servers);
             format!("{obstacles} (`deadline` gives more time){}", (self.last_lines)(&[]))

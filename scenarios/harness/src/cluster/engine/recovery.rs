@@ -1,12 +1,20 @@
 //! The waits between the storm and the final reads or the end of the run, which give the nodes time to recover.
 
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use futures::future::join_all;
 use stormglass_sim::activity::Activity;
 use stormglass_sim::time::{sleep, timeout};
 
-use super::{Participants, Phases};
+use super::{Participants, Phases, Server, participants};
 use crate::recovery::PROBE_TIMEOUT;
+use crate::story::context::evidence::stalls::FirstStall;
+
+const READY_AGAIN: &str = "the nodes are ready again after the storm";
+
+/// The time in which the servers must show that they are ready, once something else has missed its deadline.
+const READINESS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The time for which nodes run after the storm, in a test without clients.
 const CALM_WITHOUT_CLIENTS: Duration = Duration::from_secs(10);
@@ -40,7 +48,33 @@ impl Phases {
     }
 
     pub(super) async fn wait_until_ready_again(&self, participants: &Participants) {
-        self.wait_until_ready(&participants.servers, "the nodes are ready again after the storm").await;
+        self.wait_until_ready(&participants.servers, READY_AGAIN).await;
+    }
+
+    /// From now on, blames any stall on the servers that are not ready, since the rest probably waits for them.
+    pub(super) fn blame_unready_servers(self: &Rc<Self>, participants: &Participants) {
+        // The evidence must not own the phases or the servers, which own it.
+        let (phases, servers) =
+            (Rc::downgrade(self), Vec::from_iter(participants.servers.iter().map(Rc::downgrade)));
+        self.evidence.find_first_stall_with(Box::new(move |claim| {
+            let effect = (claim != READY_AGAIN).then(|| claim.to_owned());
+            Box::pin(async move {
+                let servers = Vec::from_iter(servers.iter().filter_map(Weak::upgrade));
+                phases.upgrade()?.find_unready(&servers, &effect?).await
+            })
+        }));
+    }
+
+    async fn find_unready(&self, servers: &[Rc<dyn Server>], effect: &str) -> Option<FirstStall> {
+        let servers = self.expected_to_be_ready(servers);
+        let ready = join_all(servers.iter().map(|server| server.ready()));
+        timeout(READINESS_TIMEOUT, ready).await.err()?;
+        let witness = format!(
+            "{}\nthe wait until {effect} has timed out, probably for that reason (`deadline` gives more time){}",
+            participants::describe_obstacles(self.world, &servers),
+            (self.last_lines)(&[])
+        );
+        Some(FirstStall { claim: READY_AGAIN, witness, stuck: participants::unready(self.world, &servers) })
     }
 
     /// Ends a test without clients: the nodes must become ready, and still be so after a while.

@@ -160,7 +160,11 @@ impl ActionPlanner {
         let takes = view.actions.durations.get(action.command.as_ref()?).copied().unwrap_or(FIRST_GUESS);
         let targets = if self.rng.percent(60) { action.targets.clone() } else { self.leader_or_any(70) };
         let rng = &mut self.rng;
-        let kind = pick_kind(&self.weather, rng, &[Crashes, PowerLosses, Partitions, Partitions, Pauses])?;
+        let kind = pick_kind(
+            &self.weather,
+            rng,
+            &[Crashes, PowerLosses, Restarts, Restarts, Partitions, Partitions, Pauses],
+        )?;
         // Half of the faults wait for an event of their target, and the others for a random time.
         let wait = match rng.pick(&[None, None, Some(EventSource::Disk), Some(EventSource::All)])? {
             Some(source) => {

@@ -105,7 +105,12 @@ pub(super) fn violation(process: &Process, end: &ProcessEnd) -> Violation {
         _ => "ended",
     };
     let advice = match end.exit {
-        Exit::Code(code) if end.stop_signal.is_some() && process.expectation == Expectation::Server => {
+        // The code of a panic must not be accepted.
+        Exit::Code(code)
+            if end.stop_signal.is_some()
+                && !end.symptoms.is_defect
+                && process.expectation == Expectation::Server =>
+        {
             format!("\nif it always stops with this code, give its [[node]] `stop-code = {code}`")
         }
         _ => String::new(),

@@ -172,6 +172,16 @@ impl SeedConditions {
         self.drawn.borrow().get(&condition.dimension()) == Some(&condition)
     }
 
+    /// Returns whether the storm is to wait until the cluster has formed. A story that cannot have early faults draws no
+    /// `start`. It still has the seeds that the table assigns to `forming`, so that its first files are tested too.
+    pub fn starts_formed(&self) -> bool {
+        let drawn = self.drawn.borrow().get(&Dimension::Start).copied();
+        let of_seed = || assigned(Dimension::Start, self.setup.random.get().seed, false);
+        self.are_drawn()
+            && drawn.or_else(|| self.set_by_user(Dimension::Start)).unwrap_or_else(of_seed)
+                == Condition::FormedCluster
+    }
+
     pub(crate) fn all(&self) -> Vec<Condition> {
         self.drawn.borrow().values().copied().collect()
     }

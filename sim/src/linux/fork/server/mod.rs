@@ -47,6 +47,7 @@ struct Status {
     ended: Duration,
     /// The CPU time of the fork that waits to be reused, if there is one.
     waiting: Option<Duration>,
+    is_answering: bool,
 }
 
 impl ForkServer {
@@ -102,6 +103,12 @@ impl ForkServer {
         self.status().waiting.is_some()
     }
 
+    /// Describes the step that was last seen in the request that is being answered, such as the turn of a node's thread.
+    pub fn latest_step(&self) -> Option<String> {
+        let state = self.link.page.state();
+        Some(state.description()).filter(|text| !text.is_empty() && self.status().is_answering)
+    }
+
     /// Returns the CPU time of all answers so far.
     pub fn cpu_time(&self) -> Duration {
         let status = self.status();
@@ -125,7 +132,9 @@ impl ForkServer {
         self.link.request.put(request)?;
         self.link.reply.put(&[])?;
         self.link.socket.send_command(command)?;
+        self.status().is_answering = true;
         let waited = watch_until_readable(self.link.socket.0.as_fd(), state, limit);
+        self.status().is_answering = false;
         if waited.is_err() {
             self.kill_fork();
         }
@@ -142,7 +151,7 @@ impl ForkServer {
                 Ok(0)
             }
             Event::Ended { status, cpu_time } => {
-                *self.status() = Status { ended: cpu_time, waiting: None };
+                *self.status() = Status { ended: cpu_time, ..Status::default() };
                 Ok(status)
             }
             Event::Failed { errno } => Err(io::Error::from_raw_os_error(errno)),

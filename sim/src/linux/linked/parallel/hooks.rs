@@ -115,9 +115,8 @@ fn find() -> Hooks {
     let mut missing = Vec::new();
     for site in Site::ALL {
         let is_reached = site != Site::StdLock || panic_count.is_some();
-        match patches(site, functions).filter(|_| is_reached) {
-            Some(patches) => hooks.patches.extend(patches),
-            None => missing.extend(site.points()),
+        if !(is_reached && hooks.redirect(site, functions)) {
+            missing.extend(site.points());
         }
     }
     if !missing.is_empty() {
@@ -131,13 +130,23 @@ fn find() -> Hooks {
     hooks
 }
 
-fn patches(site: Site, functions: &[Function]) -> Option<[Patch; 2]> {
-    let mut found = functions.iter().filter(|function| function.path == site.path());
-    // Several copies mean that the compiler has treated the function as inline, so some callers use none of them.
-    let (Some(function), None) = (found.next(), found.next()) else { return None };
-    // SAFETY: the symbol describes a function of this program, and no patch has been written yet.
-    let code = unsafe { std::slice::from_raw_parts(function.code.start as *const u8, function.code.len()) };
-    detour(code, function.code.start, site as usize, super::on_entry)
+impl Hooks {
+    /// Adds the patches for a site. Returns whether its function was found, and every copy of it could be redirected.
+    fn redirect(&mut self, site: Site, functions: &[Function]) -> bool {
+        let copies = Vec::from_iter(functions.iter().filter(|function| function.path == site.path()));
+        // Each version of `parking_lot` has its own copy. Otherwise several mean that the compiler has treated the
+        // function as inline, so some callers use none of them.
+        if copies.is_empty() || copies.len() > 1 && site.points().is_some() {
+            return false;
+        }
+        copies.into_iter().all(|Function { code, .. }| {
+            // SAFETY: the symbol describes a function of this program, and no patch has been written yet.
+            let bytes = unsafe { std::slice::from_raw_parts(code.start as *const u8, code.len()) };
+            let slot_index = self.patches.len() / 2;
+            let patches = detour(bytes, code.start, slot_index, site as u8, super::on_entry);
+            patches.map(|patches| self.patches.extend(patches)).is_some()
+        })
+    }
 }
 
 /// Turns the points on for the running process. The error says which ones are missing, and why.
@@ -155,12 +164,16 @@ pub(super) fn install() -> Result<(), &'static str> {
             memory.write_all_at(&patch.bytes, patch.address as u64).or(Err(FORBIDDEN))?;
         }
     }
-    if let Some(address) = hooks.panic_count {
-        // SAFETY: this is an atomic variable of that size. std takes a count above zero only as a reason to look at that of
-        // the thread.
-        unsafe { AtomicUsize::from_ptr(address as *mut usize) }.fetch_add(1, Ordering::Relaxed);
+    if let Some(count) = panic_count() {
+        count.fetch_add(1, Ordering::Relaxed);
     }
     hooks.problem.as_deref().map_or(Ok(()), Err)
+}
+
+fn panic_count() -> Option<&'static AtomicUsize> {
+    // SAFETY: this is an atomic variable of that size. std takes a count above zero only as a reason to look at that of
+    // the thread.
+    hooks().panic_count.map(|address| unsafe { AtomicUsize::from_ptr(address as *mut usize) })
 }
 
 /// Returns whether std captures a backtrace at this address. Its lock has no points, or `RUST_BACKTRACE` would change the run.

@@ -7,6 +7,7 @@
 mod hooks;
 
 use std::cell::Cell;
+use std::hint::black_box;
 use std::sync::Arc;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -16,16 +17,20 @@ pub(super) use self::hooks::{Hook, Hooks, Patch, prepare};
 use super::points;
 use super::thread::{self, Thread};
 use crate::engine::with_world;
-use crate::engine::workers::{self, TaskMode};
+use crate::engine::workers;
 
 /// How many points before a possible switch the idle worker is woken. The switch itself may come at a lock of std.
 const WAKE_AHEAD: u64 = 4;
+
+const LOCKING_ALLOCATOR: &str = "the global allocator uses a lock of std, so std's locks have none";
 
 /// The state of a process whose tasks are parallel.
 #[derive(Default)]
 pub(super) struct ParallelTasks {
     /// Each task of [`wake_idle_worker`](Self::wake_idle_worker) has a clone until tokio has dropped its output.
     wake_ups: Arc<()>,
+    /// Whether std's locks have points. They have none if the allocator uses one, since a switch allocates.
+    has_points_in_std: bool,
 }
 
 impl ParallelTasks {
@@ -58,6 +63,8 @@ struct WakeUpOutput {
 
 thread_local! {
     static ENDS_WAKE_UP: Cell<bool> = const { Cell::new(false) };
+    /// Whether this thread has used a lock of std while it had no points.
+    static HAS_LOCKED: Cell<bool> = const { Cell::new(false) };
 }
 
 impl WakeUpOutput {
@@ -78,8 +85,10 @@ impl Drop for WakeUpOutput {
 pub(super) fn on_new_thread(creator: &Thread, new: &Thread) {
     let running = &creator.running;
     if running.parallel.get().is_none() && begins_parallel_runtime(creator) {
-        running.parallel.get_or_init(ParallelTasks::default);
-        if let Err(why) = hooks::install() {
+        let installed = hooks::install();
+        let has_points_in_std = !does_allocator_lock();
+        running.parallel.get_or_init(|| ParallelTasks { has_points_in_std, ..ParallelTasks::default() });
+        if let Some(why) = installed.err().or((!has_points_in_std).then_some(LOCKING_ALLOCATOR)) {
             with_world(|world| world.workers.missing_points = Some(why));
         }
     }
@@ -88,6 +97,15 @@ pub(super) fn on_new_thread(creator: &Thread, new: &Thread) {
         running.logs.stop_sampling();
         new.hook_points();
     }
+}
+
+/// Returns whether the global allocator takes a lock of std. It may do so only for large blocks, or when a cache is empty.
+fn does_allocator_lock() -> bool {
+    HAS_LOCKED.set(false);
+    for (size, count) in [(16, 300), (1 << 10, 20), (1 << 17, 1)] {
+        drop(black_box(Vec::from_iter((0..count).map(|_| Vec::<u8>::with_capacity(size)))));
+    }
+    HAS_LOCKED.get()
 }
 
 /// Returns whether a thread of a linked process is in a runtime that gets parallel tasks, and records that in the world.
@@ -103,8 +121,10 @@ fn begins_parallel_runtime(thread: &Thread) -> bool {
         Err(_) => with_world(|world| world.workers.settings.follows_runtime),
     };
     let is_parallel = is_wanted && runtime.metrics().num_workers() > 1;
-    let mode = if is_parallel { TaskMode::Parallel } else { TaskMode::Serial };
-    with_world(|world| world.workers.mode = world.workers.mode.max(mode));
+    with_world(|world| {
+        let used = &mut world.workers.used;
+        (if is_parallel { &mut used.parallel } else { &mut used.serial }).insert(node);
+    });
     is_parallel
 }
 
@@ -123,11 +143,13 @@ extern "C" fn on_entry(site: usize, caller: usize, second_argument: &mut usize) 
                 *second_argument = 1;
             }
         }
+        (Site::StdLock, None) => HAS_LOCKED.set(true),
         (_, None) => {}
         (Site::Poll, _) if ENDS_WAKE_UP.get() => {}
         // No task is spawned here, since the lock may be one of tokio's scheduler.
         (Site::StdLock, Some(thread)) => {
-            if !hooks::is_in_backtrace(caller) && points::pass(thread) {
+            let has_points = thread.running.parallel.get().is_some_and(|tasks| tasks.has_points_in_std);
+            if has_points && !hooks::is_in_backtrace(caller) && points::pass(thread) {
                 thread.points.has_held_lock.set(true);
             }
         }

@@ -1,6 +1,7 @@
 //! The life of a node: its setup, its starts and ends, and the commands that run on it.
 
 mod actions;
+mod hang;
 mod probes;
 
 use std::cell::{Cell, RefCell};
@@ -59,6 +60,8 @@ pub(super) struct Node {
     pub(super) monitors: Rc<[InvariantMonitor]>,
     /// The reason why the node is not ready yet, while the story waits for the node.
     obstacle: RefCell<Option<String>>,
+    /// The lines that it has printed since it was asked for its stacks, or `None` before that.
+    dump: RefCell<Option<Vec<String>>>,
     /// For each command of its `failover` that has run, whether it has ever exited with 0.
     pub(super) commands: RefCell<BTreeMap<&'static str, bool>>,
 }
@@ -158,6 +161,7 @@ impl Node {
             node.install();
         })));
         actions::declare(run, &nodes);
+        hang::ask_on_stall(&nodes);
         run.stage.find_leader_by(move || {
             let all = all.upgrade().unwrap_or_default();
             async move {
@@ -201,6 +205,7 @@ impl Node {
             monitors: monitors.clone(),
             service: Service::default(),
             obstacle: RefCell::default(),
+            dump: RefCell::default(),
             commands: RefCell::default(),
         });
         if !member.host.is_spare && member.base.as_ref().is_none_or(|base| base.needs.is_empty()) {
@@ -316,6 +321,9 @@ impl Node {
     }
 
     fn printed(&self, stream: Stream, line: &[u8]) {
+        if let Some(dump) = self.dump.borrow_mut().as_mut() {
+            return dump.extend((dump.len() < hang::MAX_LINES).then(|| output::shown(line)));
+        }
         self.run.diagnosis.read(self.id, stream, line);
         self.monitors
             .iter()

@@ -5,7 +5,7 @@
 mod examination;
 mod facts;
 pub(crate) mod for_reports;
-mod stalls;
+pub(crate) mod stalls;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,6 +45,7 @@ struct EvidenceState {
     ended_by: Option<Verdict>,
     diagnose: Option<Diagnose>,
     stall_diagnostics: Vec<LocalBoxFuture<'static, String>>,
+    find_first_stall: Option<stalls::FindStall>,
     /// For each process of the evidence, a callback that returns the last error of its current execution.
     last_errors: BTreeMap<usize, Box<dyn Fn() -> Option<String>>>,
     /// For each client, the system's latest error since its last answer, if no fault explains it.

@@ -2,11 +2,21 @@
 
 use std::future::pending;
 
-use futures::future::{LocalBoxFuture, join_all};
+use futures::future::{LocalBoxFuture, OptionFuture, join_all};
 
 use super::RunEvidence;
 use crate::outcome::verdict::{Process, ProcessKind, keeps_failing};
-use crate::outcome::{Failure, StallCause, Verdict, Violation};
+use crate::outcome::{Failure, StallCause, StuckNode, Verdict, Violation};
+
+/// A function that gets the claim of a stall, and returns an earlier stall that explains it.
+pub(crate) type FindStall = Box<dyn FnOnce(&str) -> LocalBoxFuture<'static, Option<FirstStall>>>;
+
+/// The arguments of [`RunEvidence::stall`] for the stall that has caused another one.
+pub(crate) struct FirstStall {
+    pub(crate) claim: &'static str,
+    pub(crate) witness: String,
+    pub(crate) stuck: Vec<String>,
+}
 
 impl RunEvidence {
     pub(crate) fn read_last_error_with(&self, process: usize, read: Box<dyn Fn() -> Option<String>>) {
@@ -27,17 +37,36 @@ impl RunEvidence {
         self.state.borrow_mut().stall_diagnostics.push(diagnostics);
     }
 
+    /// Sets the function that looks for a stall which would explain any other, such as a server that hangs in its start.
+    pub(crate) fn find_first_stall_with(&self, find: FindStall) {
+        self.state.borrow_mut().find_first_stall = Some(find);
+    }
+
     /// Ends the run with a liveness violation, and never returns. `stuck` names the processes that were awaited.
-    pub async fn stall(&self, claim: &str, mut witness: String, stuck: &[String]) {
-        let suspects = self.suspects(stuck);
+    pub async fn stall(&self, claim: &str, witness: String, stuck: &[String]) {
+        let mut found = failures(claim, witness, self.suspects(stuck));
+        let find_first = self.state.borrow_mut().find_first_stall.take();
+        if let Some(first) = OptionFuture::from(find_first.map(|find| find(claim))).await.flatten() {
+            let effects = std::mem::take(&mut found);
+            let with_effects = |cause: Failure| effects.iter().cloned().fold(cause, Failure::in_place_of);
+            let causes = failures(first.claim, first.witness, self.suspects(&first.stuck));
+            found.extend(causes.into_iter().map(with_effects));
+        } else if let Some(node) = StuckNode::among(self.world.repeated_lines()) {
+            let mut effects = std::mem::take(&mut found).into_iter();
+            found.extend(
+                effects.next().map(|first| effects.fold(node.blamed_for(first), Failure::in_place_of)),
+            );
+        }
         let diagnostics = std::mem::take(&mut self.state.borrow_mut().stall_diagnostics);
         // Asking a program may kill it, so failures are ignored while this flag is set.
         self.state.borrow_mut().is_diagnosing = true;
         let answers = join_all(diagnostics).await.concat();
         self.state.borrow_mut().is_diagnosing = false;
-        let end_of_headline = witness.find('\n').unwrap_or(witness.len());
-        witness.insert_str(end_of_headline, &answers);
-        self.end_with(failures(claim, witness, suspects));
+        for Failure { violation, .. } in &mut found {
+            let end_of_headline = violation.witness.find('\n').unwrap_or(violation.witness.len());
+            violation.witness.insert_str(end_of_headline, &answers);
+        }
+        self.end_with(found);
         pending().await
     }
 

@@ -1,4 +1,5 @@
-//! Injects faults while a cluster forms: before the storm, during the servers' first start and the setup clients.
+//! The two ways in which a cluster starts. In most seeds it is *formed* before its first fault, and its first files are on
+//! disk. The others inject faults during the servers' first start and the setup clients.
 
 use std::time::Duration;
 
@@ -41,6 +42,18 @@ impl FaultControl {
             return false;
         }
         self.conditions.draw(Dimension::Start, ConditionInputs::default()) == Condition::FormingCluster
+    }
+
+    /// Writes back what the servers have written so far, unless this seed tests their first start. Otherwise one file that
+    /// a server forgets to sync when it is installed would end most runs, although it is durable a minute later.
+    pub fn settle_disks(&self, servers: &[NodeId]) {
+        if self.conditions.starts_formed() {
+            self.with(|storm| storm.settles_disks = true);
+            for server in servers {
+                // No fault has been injected yet, so the sync cannot fail.
+                _ = self.world.sync_container(*server);
+            }
+        }
     }
 
     /// Injects faults until `step` of the cluster's start ends, and returns whether any has struck. After each,

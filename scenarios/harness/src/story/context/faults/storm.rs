@@ -67,9 +67,12 @@ impl FaultControl {
             let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&inputs, first));
             self.with(|storm| storm.final_restart = restart);
             let storm = self.begin_storm(plan, inputs.topology, Some(&weather));
-            match time_scale {
-                Some(wanted) => drop(select(storm, pin!(self.stretch_time(wanted))).await),
-                None => storm.await,
+            if let Some(wanted) = time_scale {
+                select(storm, pin!(self.stretch_time(wanted))).await;
+            } else if let Some(quiet) = self.draw_quiet_period(&inputs) {
+                select(storm, pin!(self.rest_after_restarts(servers, quiet))).await;
+            } else {
+                storm.await;
             }
             self.storm_length.take();
             // With `minority_stays_down`, the storm ends with one more crash.

@@ -7,10 +7,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_sim::NodeId;
+use stormglass_sim::chance::Ratio;
 use stormglass_sim::time::sleep;
 
 use super::FaultControl;
 use crate::faults::idle::IdlePeriods;
+use crate::faults::plan::PlanInputs;
 use crate::outcome::verdict::ProgramState;
 use crate::story::context::ConditionInputs;
 use crate::support::RandomStream;
@@ -30,6 +32,13 @@ struct IdleBudget {
     min_events: u64,
 }
 
+impl IdleBudget {
+    /// Returns the events that may be added, given those of a busy second.
+    fn events(self, busy_events: u64) -> u64 {
+        self.min_events.max(self.busy_seconds * busy_events)
+    }
+}
+
 /// That is about a quarter of a run's events.
 const BUDGET_OF_CLUSTER: IdleBudget = IdleBudget { busy_seconds: 5, min_events: 5000 };
 
@@ -38,6 +47,15 @@ const BUDGET_OF_SINGLE_SERVER: IdleBudget = IdleBudget { busy_seconds: 20, min_e
 
 /// No run may exceed its budget by more than this factor.
 const MAX_EXCESS: u64 = 20;
+
+/// The most seconds that the quiet periods after restarts add to a storm.
+const MAX_QUIET_SECONDS: u64 = 24;
+
+/// The idle period that follows each restart, in some seeds with the plain time scale.
+pub(super) struct QuietPeriod {
+    seconds: u64,
+    budget: IdleBudget,
+}
 
 /// The time scale that a seed has drawn, before its cost is considered.
 pub(super) struct WantedScale {
@@ -116,7 +134,7 @@ impl FaultControl {
     /// Returns the largest scale up to the wanted one that this seed can afford, given the events of a busy second.
     fn affordable_scale(&self, wanted: &WantedScale, busy_events: u64) -> Condition {
         let Some(idle_events) = wanted.idle_events else { return wanted.scale };
-        let budget = wanted.budget.min_events.max(wanted.budget.busy_seconds * busy_events);
+        let budget = wanted.budget.events(busy_events);
         // One seed in n may spend n times the budget, so a long campaign has some seeds with an expensive scale.
         let percentile = 1 + RandomStream::Weather("idle price").open(self.world).below(100);
         let max_events = (budget * 100 / percentile).min(MAX_EXCESS * budget);
@@ -129,6 +147,50 @@ impl FaultControl {
         };
         let affordable = Dimension::TimeScale.values().into_iter().filter(is_affordable);
         affordable.max_by_key(|scale| scale.time_factor()).unwrap_or(Condition::UsualTime)
+    }
+
+    /// Draws whether clients rest after restarts in this storm, and for how long.
+    pub(super) fn draw_quiet_period(&self, inputs: &PlanInputs<'_>) -> Option<QuietPeriod> {
+        // A storm that has drawn its time scale may have idle periods.
+        if !self.conditions.has(Condition::UsualTime)
+            || self.conditions.set_by_user(Dimension::TimeScale).is_some()
+        {
+            return None;
+        }
+        let (percent, budget) = if inputs.topology.servers.len() == 1 {
+            (50, BUDGET_OF_SINGLE_SERVER)
+        } else {
+            (5, BUDGET_OF_CLUSTER)
+        };
+        let stream = RandomStream::Weather("quiet after restarts").open(self.world);
+        let doublings = stream.rarely_below(Ratio::percent(percent), 3)?;
+        Some(QuietPeriod { seconds: 3 << doublings, budget })
+    }
+
+    /// Lets the clients rest after each restart, until it is dropped or the budget is used up. The servers' timers then
+    /// fire, for a snapshot or a compaction, before any new write has touched what they have recovered.
+    pub(super) async fn rest_after_restarts(&self, servers: &[NodeId], quiet: QuietPeriod) -> Infallible {
+        let starts = || servers.iter().map(|server| self.world.starts(*server)).sum::<u64>();
+        let (idle, began, events_before) = (self.idle_periods(), self.world.now(), self.world.events());
+        let (mut known_starts, mut idle_events, mut idle_seconds) = (starts(), 0, 0);
+        while idle_seconds + quiet.seconds <= MAX_QUIET_SECONDS {
+            self.next_fault_change().await;
+            if std::mem::replace(&mut known_starts, starts()) == known_starts {
+                continue;
+            }
+            let busy_seconds = (self.world.now() - began).as_secs().saturating_sub(idle_seconds).max(1);
+            let busy_events = (self.world.events() - events_before - idle_events) / busy_seconds;
+            let _period = idle.begin(self.world);
+            for _ in 0..quiet.seconds {
+                if idle_events >= quiet.budget.events(busy_events) {
+                    break;
+                }
+                self.clients.postpone_timeouts(SECOND);
+                idle_events += self.events_of_next_second().await;
+                idle_seconds += 1;
+            }
+        }
+        pending().await
     }
 
     /// Alternates between a busy second and an idle period, until it is dropped.

@@ -20,7 +20,13 @@ pub(super) fn block_swapper() -> Option<SwapBlocks> {
 }
 
 /// Returns `None`, because functions are redirected only on x86-64.
-pub(super) fn detour(_code: &[u8], _start: usize, _number: usize, _hook: Hook) -> Option<[Patch; 2]> {
+pub(super) fn detour(
+    _code: &[u8],
+    _start: usize,
+    _slot_index: usize,
+    _number: u8,
+    _hook: Hook,
+) -> Option<[Patch; 2]> {
     None
 }
 

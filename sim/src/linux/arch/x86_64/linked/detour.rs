@@ -9,7 +9,7 @@ use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
 
 use crate::linux::linked::parallel::{Hook, Patch};
 
-const SLOTS: usize = 6;
+const SLOTS: usize = 12;
 const SLOT_SIZE: usize = 64;
 /// The length of `jmp` and `call` with a distance of 32 bits, and their opcodes.
 const JUMP_SIZE: usize = 5;
@@ -50,17 +50,18 @@ extern "C" fn call_hook() {
 }
 
 /// Returns the patches that make the function at `start` call `hook` with `number`, in the order in which to write them.
-/// Returns `None` if its first instructions cannot be moved. The function must have no floating-point arguments.
+/// Returns `None` if its first instructions cannot be moved, or there is no slot with this index. The function must have no floating-point arguments.
 pub(in crate::linux::linked) fn detour(
     code: &[u8],
     start: usize,
-    number: usize,
+    slot_index: usize,
+    number: u8,
     hook: Hook,
 ) -> Option<[Patch; 2]> {
-    assert!(number < SLOTS);
-    let mut slot = Patch { address: slots as *const () as usize + number * SLOT_SIZE, bytes: Vec::new() };
+    let address = (slot_index < SLOTS).then(|| slots as *const () as usize + slot_index * SLOT_SIZE)?;
+    let mut slot = Patch { address, bytes: Vec::new() };
     // `mov r10d, number; lea r11, [hook]; call call_hook`. No argument is passed in these two registers.
-    slot.bytes.extend([0x41, 0xba, number as u8, 0, 0, 0]);
+    slot.bytes.extend([0x41, 0xba, number, 0, 0, 0]);
     add_relative(&mut slot, &LEA_R11, hook as usize)?;
     add_relative(&mut slot, &[CALL], call_hook as *const () as usize)?;
     move_first_instructions(code, start, &mut slot)?;
