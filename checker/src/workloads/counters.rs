@@ -20,7 +20,7 @@ fn adds<'a>(run: &mut Run<'_>, entries: &[Entry<'a>]) -> Result<Vec<Add<'a>>, Ma
     adds.map(|&entry| Ok(Add { entry, by: entry.number(entry.written()?)? })).collect()
 }
 
-/// Returns the result of a read. Many stores answer `nil` for a counter that nobody has added to.
+/// Returns the result of a read. Many stores answer `nil` for a counter before its first add.
 fn sum_seen(read: Entry<'_>) -> Result<i128, Malformed> {
     if *read.seen() == Value::Nil { Ok(0) } else { read.number(read.seen()) }
 }

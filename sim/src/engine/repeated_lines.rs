@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use super::WorldState;
 use super::events::shape_of_line;
-use super::{WorldState, with_world};
-use crate::{NodeId, World};
+use crate::NodeId;
 
 /// The most kinds of lines that are kept for a node, and the most characters of each.
 const MAX_SHAPES: usize = 16;
@@ -28,11 +28,17 @@ pub struct RepeatedLine {
     pub has_high_level: bool,
     /// When it first occurred.
     pub since: Duration,
+    /// Whether the node had already repeated such a line before the first fault of the run.
+    pub precedes_faults: bool,
 }
 
 /// The kinds of lines of one node.
 #[derive(Default)]
-pub(crate) struct LineCounts(Vec<LineCount>);
+pub(crate) struct LineCounts {
+    since_start: Vec<LineCount>,
+    /// The shapes of the lines that were repeated before the first fault.
+    before_faults: Vec<u64>,
+}
 
 struct LineCount {
     shape: u64,
@@ -54,7 +60,8 @@ impl WorldState {
     pub(crate) fn count_line(&mut self, node: NodeId, line: &str, has_high_level: bool) {
         let (now, shape) = (Duration::from_nanos(self.now), shape_of_line(line));
         let observed = &mut self.nodes[node.index()].observed;
-        let (started_at, all) = (Duration::from_nanos(observed.started_at), &mut observed.lines.0);
+        let started_at = Duration::from_nanos(observed.started_at);
+        let LineCounts { since_start: all, before_faults } = &mut observed.lines;
         all.retain(|line| line.first_at >= started_at);
         // The list is in the order of the latest occurrences, so a full one drops the line that is the most out of date.
         let known = all.iter().position(|line| line.shape == shape).map(|index| all.remove(index));
@@ -62,6 +69,12 @@ impl WorldState {
             let text = line.trim_end().chars().take(MAX_LENGTH).collect();
             LineCount { shape, text, has_high_level, first_at: now, last_at: now, count: 0 }
         });
+        if line.count == MIN_COUNT - 1
+            && before_faults.len() < MAX_SHAPES
+            && !self.activity.has_injected_fault()
+        {
+            before_faults.push(shape);
+        }
         if all.len() == MAX_SHAPES {
             all.remove(0);
         }
@@ -72,25 +85,18 @@ impl WorldState {
         let mut found = Vec::new();
         for node in self.nodes.iter().skip(1) {
             let started_at = Duration::from_nanos(node.observed.started_at);
-            for line in &node.observed.lines.0 {
+            for line in &node.observed.lines.since_start {
                 if line.first_at >= started_at && line.continues(Duration::from_nanos(self.now)) {
                     found.push(RepeatedLine {
                         node: node.name.to_string(),
                         text: line.text.clone(),
                         has_high_level: line.has_high_level,
                         since: line.first_at,
+                        precedes_faults: node.observed.lines.before_faults.contains(&line.shape),
                     });
                 }
             }
         }
         found
-    }
-}
-
-impl World {
-    /// Returns the lines that linked processes and native nodes still repeat.
-    #[doc(hidden)]
-    pub fn repeated_lines(self) -> Vec<RepeatedLine> {
-        with_world(|world| world.repeated_lines())
     }
 }

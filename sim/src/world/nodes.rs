@@ -201,6 +201,12 @@ impl World {
         with_shared_world(|world| lifecycle::errors(world).collect())
     }
 
+    /// Returns the lines that linked processes and native nodes still repeat.
+    #[doc(hidden)]
+    pub fn repeated_lines(self) -> Vec<crate::engine::repeated_lines::RepeatedLine> {
+        with_shared_world(|world| world.repeated_lines())
+    }
+
     /// Kills the process of a node. Its writes remain in the host's page cache and are available after a
     /// restart. As on Linux, its connections are closed, and those with unread data are reset.
     pub fn crash(self, node: NodeId) {

@@ -155,7 +155,7 @@ pub(super) fn steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     steps
 }
 
-/// Puts the faults and the disturbed messages of a shrunk run first.
+/// Puts the faults, the disturbed messages and the unanswered operations of a shrunk run first.
 fn raise_needed(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let is_disturbed = |index: &usize| {
         let message = &run.messages.all[*index];
@@ -164,7 +164,11 @@ fn raise_needed(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     // A step without a label is a note, such as the end of an action.
     let is_fault = |step: &ReportStep| step.kind == StepKind::Fault && !step.label.is_empty();
     let has_disturbed_message = |step: &ReportStep| step.messages.iter().any(is_disturbed);
-    for is_candidate in [&is_fault as &dyn Fn(&ReportStep) -> bool, &has_disturbed_message] {
+    // A request whose client gave up may have left something behind. A violated history names its own operations.
+    let unknown = run.spans.iter().filter(|span| span.is_operation() && span.outcome == SpanEnd::Unknown);
+    let calls = BTreeSet::from_iter(unknown.filter(|_| run.failure.dispute.is_none()).map(|span| span.first));
+    let is_unanswered = |step: &ReportStep| step.kind == StepKind::Operation && calls.contains(&step.first);
+    for is_candidate in [&is_fault as &dyn Fn(&ReportStep) -> bool, &has_disturbed_message, &is_unanswered] {
         let earlier = steps.iter_mut().filter(|step| run.is_shrunk && step.first <= run.failure.event);
         let candidates = Vec::from_iter(earlier.filter(|step| is_candidate(step)));
         if candidates.len() <= MAX_NEEDED {

@@ -104,6 +104,6 @@ fn describe(run: &ParsedRun<'_>, damage: &Damage, file: &ValueMatch, value: &str
     let how = if damage.has_restarted { "after its restart" } else { "as it carries on" };
     let server = run.trace.name_of(file.node);
     let remark =
-        format!("{server} neither rewrites nor truncates them, and {how} writes {value} behind them");
+        format!("{server} neither rewrites nor truncates those bytes, and {how} writes {value} behind them");
     Row { remarks: vec![remark], ..Row::new(run, damage.event, file.node, RowRank::Removal, text) }
 }

@@ -97,7 +97,8 @@ pub(super) fn operations<'a>(
 
 /// Describes what a read returned, and how often it has the value that is called `name`.
 fn describe_read(read: &ReadEvidence, key: Option<&str>, name: &str) -> String {
-    let key = key.map(|key| format!(" {}", cut(key, 40))).unwrap_or_default();
+    let label = if key.is_some_and(|key| key.parse::<i128>().is_ok()) { " key" } else { "" };
+    let key = key.map(|key| format!("{label} {}", cut(key, 40))).unwrap_or_default();
     let excerpt = with_aliases(&read.excerpt);
     let remark = match read.occurrences {
         _ if excerpt == name => String::new(),

@@ -9,11 +9,12 @@ use super::operations::has_content;
 use super::rows::{Row, RowRank};
 use super::values;
 use crate::report::html::words::time;
-use crate::report::html::{MessageRole, ParsedRun, TracedMessage};
+use crate::report::html::{ParsedRun, TracedMessage};
 use crate::report::with_aliases;
 
-/// A shorter value could occur in any message by chance.
+/// A shorter id, or a number with fewer digits, could occur in any message by chance.
 const MIN_LENGTH: usize = 6;
+const MIN_DIGITS: usize = 9;
 
 /// Returns a row for each request with the value `older` that reaches a server during the events `period`, after the
 /// disputed value has. Replication sends both values, or sends the older one to a server that lacks the newer.
@@ -24,32 +25,59 @@ pub(super) fn late_requests(
     older: &str,
     period: &RangeInclusive<usize>,
 ) -> Vec<Row> {
-    if older.len() < MIN_LENGTH || !values::is_id(older) {
+    let is_long_number = older.len() >= MIN_DIGITS && older.bytes().all(|byte| byte.is_ascii_digit());
+    if !is_long_number && (older.len() < MIN_LENGTH || !values::is_id(older)) {
         return Vec::new();
     }
     let carries_older = |message: &&TracedMessage| {
-        let is_request = has_content(message) && !message.is_answer && message.role != MessageRole::Resent;
-        is_request
+        has_content(message)
+            && !message.is_answer
             && servers.contains(&message.to)
             && copies.messages.iter().all(|newer| newer.sent != message.sent)
             && values::find(&run.trace.detail(message.sent).payload, older).is_some()
     };
-    let requests = Vec::from_iter(run.messages.all.iter().filter(carries_older));
-    let row = |request: &&TracedMessage| {
+    let requests = distinct_requests(run, run.messages.all.iter().filter(carries_older));
+    let row = |request: &Request| {
         let arrived = request.arrived.filter(|event| period.contains(event))?;
-        copies
-            .messages
-            .iter()
-            .find(|newer| newer.to == request.to && newer.arrived.is_some_and(|at| at < arrived))?;
+        let mut newer = copies.messages.iter().filter(|newer| newer.to == request.to);
+        newer.find(|newer| newer.arrived.is_some_and(|event| event < arrived))?;
         let sender = run.trace.name_of(request.from);
-        let first = requests.iter().find(|other| other.from == request.from)?;
-        let sent_at = time(run.trace.at(first.sent));
-        let remark = match first.sent == request.sent {
-            true => format!("{sender} had sent it at {sent_at}"),
-            false => format!("{sender} repeats its request of {sent_at}"),
+        let alike = requests.iter().filter(|other| (other.from, other.to) == (request.from, request.to));
+        let times = Vec::from_iter(alike.map(|other| time(run.trace.at(other.sent))));
+        let remark = match &times[..] {
+            [first, .., last] => {
+                format!("{sender} has repeated this request: it sent it at {first} and at {last}")
+            }
+            _ => format!("{sender} had sent it at {}", times.concat()),
         };
         let text = format!("receives the older {} from {sender}, after {}", with_aliases(older), copies.name);
         Some(Row { remarks: vec![remark], ..Row::new(run, arrived, request.to, RowRank::Removal, text) })
     };
     requests.iter().filter_map(row).collect()
+}
+
+/// What a program has sent once, however often TCP has transmitted it.
+struct Request {
+    from: usize,
+    to: usize,
+    /// The port and the sequence number of a TCP segment.
+    segment: Option<[u64; 2]>,
+    sent: usize,
+    arrived: Option<usize>,
+}
+
+fn distinct_requests<'a>(
+    run: &ParsedRun<'_>,
+    messages: impl Iterator<Item = &'a TracedMessage>,
+) -> Vec<Request> {
+    let mut requests: Vec<Request> = Vec::new();
+    for &TracedMessage { from, to, sent, arrived, .. } in messages {
+        let detail = run.trace.detail(sent);
+        let segment = detail.seq.map(|seq| [detail.from_port, seq]);
+        match requests.iter_mut().find(|it| segment.is_some() && (it.from, it.segment) == (from, segment)) {
+            Some(known) => known.arrived = known.arrived.into_iter().chain(arrived).min(),
+            None => requests.push(Request { from, to, segment, sent, arrived }),
+        }
+    }
+    requests
 }
