@@ -228,7 +228,7 @@ fn sizes(prefix: &[Role<'_>], read: Role<'_>) -> Option<String> {
         }
     }
     let size = appended + members.len();
-    (size > MAX_SHOWN).then(|| format!("{size} elements. The read returned {returned}"))
+    (size > MAX_SHOWN).then(|| format!("{size} elements, while the read returned {returned}"))
 }
 
 /// Says why a reply is wrong regardless of all others: no operation explains it, or none that was called in

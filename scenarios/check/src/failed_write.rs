@@ -52,13 +52,29 @@ pub(super) fn hint(
 
 /// Returns whether an error says that the answer is missing, as a timeout does, and not that the request had no effect.
 fn leaves_outcome_open(error: &str) -> bool {
-    const OPEN: &str = "timeout timedout deadline reset brokenpipe closed disconnect eof interrupted cancel crash lost \
+    const OPEN: &str = "timeout timedout etimedout deadline reset econnreset brokenpipe epipe connectionclosed \
+        socketclosed wasclosed closedby closedconnection closedthe disconnect eof interrupted cancel crash lost \
         noanswer noreply noresponse indeterminate indefinite ambiguous uncertain outcomeunknown unknownoutcome";
     // The request was never sent, or the server has said that it undid it.
-    const CERTAIN: &str = "refused connecttime lock pool rollback rolledback aborted";
-    let letters = error.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphabetic(), "");
-    let has = |words: &str| words.split(' ').any(|word| letters.contains(word));
+    const CERTAIN: &str = "refused econnrefused connecttime connecting dial lock deadlock pool conditional rollback \
+        rolledback aborted";
+    let words = words(error);
+    let pairs = Vec::from_iter(words.windows(2).map(<[String]>::concat));
+    let has =
+        |list: &str| list.split(' ').any(|start| words.iter().chain(&pairs).any(|it| it.starts_with(start)));
     has(OPEN) && !has(CERTAIN)
+}
+
+/// Returns the words of a text in lower case, including those of a name such as `SocketTimeoutException`.
+fn words(text: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    for (before, letter) in std::iter::once(' ').chain(text.chars()).zip(text.chars()) {
+        if before.is_lowercase() && letter.is_uppercase() {
+            spaced.push(' ');
+        }
+        spaced.push(if letter.is_ascii_alphabetic() { letter.to_ascii_lowercase() } else { ' ' });
+    }
+    spaced.split_whitespace().map(str::to_owned).collect()
 }
 
 /// Returns the latest failure that is needed to explain these replies, when all other replies are forgotten.

@@ -102,8 +102,10 @@ fn a_model_is_suggested() {
 fn the_output_fits_the_terminal() {
     let appends = String::from_iter((1000..1123).map(|it| format!("'op':'append','value':{it}; ")));
     let history = lines(&format!("{appends}'op':'read','output':{:?}", Vec::from_iter(1000..1046)));
-    let plain =
-        check(&history, "--model list").code(1).stdout("leaving 123 elements. The read returned 46.").out;
+    let plain = check(&history, "--model list")
+        .code(1)
+        .stdout("leaving 123 elements, while the read returned 46.")
+        .out;
     assert!(!plain.contains("refuted by"));
     check(&history, "--model list -v").stdout("refuted by");
     for line in plain.lines().chain(alone("check -h").stdout("What to check:").out.lines()) {

@@ -131,10 +131,27 @@ fn a_failed_write_is_named() {
     ] {
         check(&events(f, value, seen), flags).code(1).stdout("line 2 records it as failed, with :timeout");
     }
-    for error in [":connection-refused", ":not-found", "\"connect timed out\"", "[:rollback :lock-timeout]"] {
-        let certain =
-            check(&events("write", "2", "2").replace(":timeout", error), "--model register").code(1);
-        assert!(!certain.out.contains(":info"), "{}", certain.out);
+    let has_hint = |error: &str| {
+        let history = events("write", "2", "2").replace(":timeout", &format!("{error:?}"));
+        check(&history, "--model register").code(1).out.contains(":info")
+    };
+    for certain in [
+        "connection-refused",
+        "not-found",
+        "connect timed out",
+        "timed out while connecting",
+        "dial tcp 10.0.0.1:80: i/o timeout",
+        "rollback: lock-timeout",
+        "rejected because of quota",
+        "client is closed",
+        "TransactionCanceledException: ConditionalCheckFailed",
+    ] {
+        assert!(!has_hint(certain), "{certain}");
+    }
+    for open in
+        ["read timeout on block 7", "SocketTimeoutException", "ECONNRESET", "connection closed", "EOF"]
+    {
+        assert!(has_hint(open), "{open}");
     }
     let unrelated = check(&events("write", "2", "3"), "--model register").code(1);
     assert!(!unrelated.out.contains("failed"), "{}", unrelated.out);
