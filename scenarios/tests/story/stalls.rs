@@ -40,6 +40,35 @@ fn stalls_differ_by_their_errors_and_shrinking_keeps_the_error() {
         .has(2, &["consumer keeps logging: ERROR the receipt is unknown"]);
 }
 
+/// A node that warns from its start on, and one that gets stuck after a crash.
+#[story(edition = 3)]
+#[ignore = "part of other tests"]
+async fn harmless_warning(stage: Stage) {
+    let world = stage.world();
+    let repeat = |name, from: Duration, text: &'static str| {
+        world.process(name, move || async move {
+            tokio::time::sleep(from).await;
+            for attempt in 0.. {
+                eprintln!("{text}, attempt {attempt}");
+                tokio::time::sleep(SECOND).await;
+            }
+        })
+    };
+    let monitor = repeat("monitor", Duration::ZERO, "WARN no collector is set");
+    repeat("consumer", 7 * SECOND, "ERROR the window is full");
+    stormglass::sim::time::sleep(5 * SECOND).await;
+    world.crash(monitor);
+    world.restart(monitor);
+    stage.converges(10 * SECOND, "messages are consumed", || false, String::new).await;
+}
+
+#[test]
+fn a_warning_from_before_the_faults_does_not_name_a_stall() {
+    let folder = tempfile::tempdir().unwrap();
+    let fuzz = ["stormglass", "fuzz", "story/stalls/harmless_warning", "--from=0", "--seeds=1"];
+    run(folder.path(), &fuzz).has(2, &["consumer is stuck"]);
+}
+
 #[story(edition = 3)]
 #[ignore = "part of other tests"]
 async fn broken_by_forming(stage: Stage) {

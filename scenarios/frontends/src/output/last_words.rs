@@ -20,9 +20,8 @@ const MAX_AGE: Duration = Duration::from_millis(50);
 const MAX_LINES: usize = 12;
 const MAX_AGE_OF_ERROR: Duration = Duration::from_secs(1);
 
-/// A line with at most this many words, of which one is listed here, only announces an exit.
-const MAX_NOTICE_WORDS: usize = 6;
-const EXIT_WORDS: &str = "aborting bye exit exited exiting shutdown shutting stopped stopping terminating";
+/// Words that say no more than an exit notice does, as in "the agent is exiting".
+const FILLERS: &str = "has is will";
 
 /// Further words by which a line without a level differs from ordinary output.
 const COMPLAINTS: &str = "bad broken corrupted damaged mismatch torn truncated unexpected unknown wrong";
@@ -55,9 +54,8 @@ impl LastWords {
         if origin.message.is_none() {
             origin.last_line = self.reason(now);
         }
-        let has_reason = origin.message.as_deref().is_some_and(|message| !announces_exit(message));
-        let is_new = |error: &String| origin.last_line.as_ref() != Some(error);
-        if let Some(error) = self.error(now).filter(is_new)
+        let has_reason = origin.message.iter().chain(&origin.last_line).any(|line| !announces_exit(line));
+        if let Some(error) = self.error(now)
             && !has_reason
             && origin.superseded.is_none()
         {
@@ -81,14 +79,16 @@ impl LastWords {
 
     /// Returns the last error that the program has logged shortly before its exit at `now`.
     fn error(&self, now: Duration) -> Option<String> {
-        let is_error = |LogLine { level, message }: &LogLine| match level {
-            Some(level) => *level >= LogLevel::Error,
-            None => {
-                !message.starts_with('{') && words(message).any(|word| is_listed(word, "error failed fatal"))
-            }
+        let as_error = |line: &Line| {
+            let LogLine { level, message } = line.parse();
+            let has_word = words(&message).any(|word| is_listed(word, "error failed fatal"));
+            let is_error = match level {
+                Some(level) => level >= LogLevel::Error && line.at + MAX_AGE_OF_ERROR >= now,
+                None => has_word && !message.starts_with('{') && line.at + MAX_AGE >= now,
+            };
+            is_error.then_some(message)
         };
-        let recent = self.lines.iter().filter(|line| line.at + MAX_AGE_OF_ERROR >= now).map(Line::parse);
-        recent.filter(is_error).map(|line| line.message).rfind(|message| !announces_exit(message))
+        self.lines.iter().filter_map(as_error).rfind(|message| !announces_exit(message))
     }
 }
 
@@ -98,9 +98,12 @@ impl Line {
     }
 }
 
-/// Returns whether a line says that the program exits, but not why, as `agent: Exit code: code=1` does.
+/// Returns whether a line says that the program exits, but not why. It may name the program, as in `agent: Exit code:
+/// code=1`. A clause such as that in `ENOSPC, aborting` is a reason.
 fn announces_exit(message: &str) -> bool {
-    let is_short = words(message).count() <= MAX_NOTICE_WORDS;
-    is_exit_notice(message)
-        || is_short && words(message).any(|word| is_listed(word, EXIT_WORDS)) && !names_obstacle(message)
+    let is_telling = |word: &&str| !is_exit_notice(word) && !is_listed(word, FILLERS);
+    let has_exit_word =
+        words(message).any(|word| is_listed(word, "exit exited exiting shutdown stopped stopping"));
+    let has_only_name = words(message).filter(is_telling).count() <= 1 && !message.contains([',', ';']);
+    is_exit_notice(message) || has_exit_word && has_only_name && !names_obstacle(message)
 }

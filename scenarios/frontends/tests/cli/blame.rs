@@ -11,6 +11,9 @@ use crate::shell::{Finished, call};
 
 pub(crate) const TESTS: &[Test] = &[
     ("blame::an_error_may_precede_the_last_line", an_error_may_precede_the_last_line),
+    ("blame::a_survived_error_does_not_replace_the_reason", a_survived_error_does_not_replace_the_reason),
+    ("blame::a_hung_server_hides_no_stall_of_another_role", a_hung_server_hides_no_stall_of_another_role),
+    ("blame::the_writes_of_a_setup_client_can_be_lost", the_writes_of_a_setup_client_can_be_lost),
     ("blame::a_hung_server_is_blamed_for_its_action", a_hung_server_is_blamed_for_its_action),
     ("blame::only_some_seeds_lose_the_first_files", only_some_seeds_lose_the_first_files),
     ("blame::a_dominant_failure_comes_with_an_edit", a_dominant_failure_comes_with_an_edit),
@@ -63,6 +66,35 @@ fn a_hung_server_is_blamed_for_its_action() {
     let ran =
         call(with_action.path(), FUZZ).code(2).stdout("db is here").stdout("(sleep) in clock_nanosleep");
     assert_eq!(id(&ran), id(&call(plain.path(), FUZZ).code(2)));
+}
+
+fn a_survived_error_does_not_replace_the_reason() {
+    for reason in ["[FATAL] duplicate key, aborting", "[FATAL] ENOSPC, exiting", "[WARN] checksum mismatch"] {
+        let end = format!("sleep 0.5; echo '12:00:06 {reason}'; exit 1");
+        let noisy = format!("echo '12:00:05 [ERROR] metrics: cannot reach the collector'; {end}");
+        let (Some(plain), Some(noisy)) = (story(NODE, &end), story(NODE, &noisy)) else { return };
+        assert_eq!(id(&call(plain.path(), FUZZ).code(1)), id(&call(noisy.path(), FUZZ).code(1)), "{reason}");
+    }
+}
+
+fn a_hung_server_hides_no_stall_of_another_role() {
+    let toml = format!(
+        "{NODE}[[node]]\nname = 'store'\nrun = 'sleep 9999'\nidle = true\ncommands.backup = 'sleep 9999'\n\
+         [faults]\nsequence = [{{ at = '1s', kind = 'crashes', nodes = ['db'], for = '100ms' }}, \
+         {{ at = '2s', kind = 'commands', command = 'backup', nodes = ['store'] }}]"
+    );
+    let Some(folder) = story(&toml, "[ -e ran ] || echo up; touch ran; exec sleep 9999") else { return };
+    call(folder.path(), FUZZ).code(2).stdout("2 distinct failures").stdout("the action `backup` finishes");
+}
+
+fn the_writes_of_a_setup_client_can_be_lost() {
+    let client = |name, phase, script| {
+        format!("[[client]]\nname = '{name}'\non = 'db'\nphase = '{phase}'\nrun = ['sh', '-c', '{script}']\n")
+    };
+    let clients = client("writer", "setup", "echo 1 >data") + &client("reader", "final", "test -s data");
+    let toml = format!("{NODE}{clients}{POWER_LOSSES}[conditions]\nstart = 'formed'");
+    let Some(folder) = story(&toml, "echo up; exec sleep 9999") else { return };
+    call(folder.path(), "fuzz s.toml --from 0 --seeds 8").code(1).stdout("reader");
 }
 
 fn only_some_seeds_lose_the_first_files() {
@@ -118,7 +150,8 @@ fn the_trail_shows_an_earlier_failed_sync() {
     let faults = "{ at = '1s', kind = 'sync-errors', nodes = ['db'], for = '1s' }, \
         { at = '9s', kind = 'power-losses', nodes = ['db'], for = '100ms' }";
     let Some(ran) = trail("", faults) else { return };
-    ran.stdout("the failed sync may leave a hole in log").stdout("neither rewrites nor truncates them");
+    ran.stdout("the failed sync may leave a hole in log")
+        .stdout("neither rewrites nor truncates those bytes");
 }
 
 fn the_trail_shows_a_repeated_put() {
@@ -126,5 +159,5 @@ fn the_trail_shows_a_repeated_put() {
     else {
         return;
     };
-    ran.stdout("receives the older v").stdout("c repeats its request of");
+    ran.stdout("receives the older v").stdout("c has repeated this request");
 }

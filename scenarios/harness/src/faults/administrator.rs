@@ -253,11 +253,12 @@ impl Administrator {
             let on_wipe = self.shared.borrow().hooks.on_wipe.clone();
             on_wipe.inspect(|prepare| prepare(server));
         }
+        let is_first_start = wipes || self.world.starts(server) == 0;
         (self.changes().prepare)(server);
         let stopped = self.shared.borrow_mut().stopped.remove(&server);
         // End the effect that keeps the server down, which starts it.
         stopped.expect("an absent server is stopped").during(ready(())).await;
-        if self.shared.borrow().settles_disks {
+        if is_first_start && self.shared.borrow().settles_disks {
             drop(task::spawn(self.clone().settle_disk(server)));
         }
     }
@@ -265,9 +266,13 @@ impl Administrator {
     /// Writes back what a new member has created in its first start, as is done for the first members before the storm.
     async fn settle_disk(self, server: NodeId) {
         let start = self.world.starts(server);
-        _ = timeout(READINESS, self.readiness(server)).await;
-        if self.world.starts(server) == start && self.shared.borrow().active.fault_of(server).is_none() {
-            _ = self.world.sync_container(server);
+        let is_ready = timeout(READINESS, self.readiness(server)).await.is_ok();
+        if is_ready
+            && self.world.starts(server) == start
+            && self.shared.borrow().active.fault_of(server).is_none()
+        {
+            // Its shared volumes stay as they are, since they hold what other nodes have not synced.
+            _ = self.world.sync_disk(server);
         }
     }
 

@@ -83,19 +83,23 @@ impl Failure {
         self
     }
 
-    /// Makes this stall stand for `effect`, a stall that it has caused. The ids of both still match.
-    pub(crate) fn in_place_of(mut self, effect: Failure) -> Failure {
-        let mut last = &mut self.identity;
-        while let FailureSignature::Stall { superseded, .. } = last {
-            match superseded {
-                Some(next) => last = next,
-                None => {
-                    *superseded = Some(Box::new(effect.identity));
-                    break;
-                }
+    /// Makes this stall stand for the stalls that it has caused. All their ids still match.
+    pub(crate) fn in_place_of(self, effects: &[Failure]) -> Failure {
+        let own = std::iter::successors(Some(self.identity.clone()), FailureSignature::coarser);
+        let (stalls, checks): (Vec<_>, Vec<_>) = own
+            .chain(effects.iter().flat_map(Failure::identities))
+            .partition(|signature| matches!(signature, FailureSignature::Stall { .. }));
+        // Only a stall can refer to a further signature. The effects share one check, which therefore comes last.
+        let chain = stalls.into_iter().rfold(checks.into_iter().next_back(), |rest, mut stall| {
+            if let FailureSignature::Stall { superseded, .. } = &mut stall {
+                *superseded = rest.map(Box::new);
             }
+            Some(stall)
+        });
+        match self.identity {
+            FailureSignature::Stall { .. } => self.identified_as(chain.expect("it has its own signature")),
+            _ => self,
         }
-        self
     }
 
     /// Adds the last output line of a program that keeps exiting to a `Stall` signature that has no error message.
@@ -210,12 +214,12 @@ mod tests {
                 .stuck("db", Some(error.into()))
         };
         let effect = stall("the backup ends", "refused");
-        let ids =
-            Vec::from_iter(stall("it is ready", r#"{"error":"no log"}"#).in_place_of(effect.clone()).ids());
-        assert_ne!(ids[0], stall("it is ready", r#"{"error":"no index"}"#).identity.id());
-        assert!(
-            ids.contains(&effect.identity.id()) && ids.contains(&stall("it is ready", "{}").identity.id())
+        let ids = Vec::from_iter(
+            stall("it is ready", r#"{"error":"no log"}"#).in_place_of(std::slice::from_ref(&effect)).ids(),
         );
+        assert_ne!(ids[0], stall("it is ready", r#"{"error":"no index"}"#).identity.id());
+        assert!(effect.ids().all(|id| ids.contains(&id)));
+        assert!(ids.contains(&stall("it is ready", "{}").identity.id()));
     }
 
     #[test]

@@ -1,4 +1,5 @@
 //! Finds the node to blame for a stall of a Rust test: the one that has been repeating an error for the longest time.
+//! A line that was already repeated before the first fault is probably harmless, and counts only if there is no other.
 
 use stormglass_sim::activity::RepeatedLine;
 
@@ -16,7 +17,8 @@ pub(crate) struct StuckNode {
 
 impl StuckNode {
     pub(crate) fn among(lines: Vec<RepeatedLine>) -> Option<StuckNode> {
-        let line = lines.into_iter().filter(is_error).min_by_key(|line| line.since)?;
+        let line =
+            lines.into_iter().filter(is_error).min_by_key(|line| (line.precedes_faults, line.since))?;
         let role = line.node.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned();
         Some(StuckNode { role, error: excerpt(&LogLine::parse(&line.text).message) })
     }
@@ -25,19 +27,21 @@ impl StuckNode {
     pub(crate) fn take_blame_for_limit(&self, failures: &mut [Failure]) {
         for failure in failures.iter_mut().filter(|failure| failure.violation.kind() == ViolationKind::Limit)
         {
-            *failure = self.blamed_for(failure.clone());
+            *failure = self.blamed_for(failure);
         }
     }
 
-    /// Returns a stall with the signature of this node and its error. Its earlier ids still match.
-    pub(crate) fn blamed_for(&self, stall: Failure) -> Failure {
-        let blamed =
-            Failure::new(stall.verdict, stall.violation.clone()).stuck(&self.role, Some(self.error.clone()));
-        if matches!(stall.identity, FailureSignature::Stall { .. }) {
-            blamed.in_place_of(stall)
-        } else {
-            blamed
-        }
+    /// Replaces the stalls that have no error of their own by one with this node's. Their ids still match.
+    pub(crate) fn take_blame_for_stalls(&self, failures: Vec<Failure>) -> Vec<Failure> {
+        let (explained, unexplained): (Vec<_>, Vec<_>) = failures
+            .into_iter()
+            .partition(|failure| matches!(failure.identity, FailureSignature::Stall { error: Some(_), .. }));
+        let blamed = unexplained.first().map(|first| self.blamed_for(first).in_place_of(&unexplained));
+        explained.into_iter().chain(blamed).collect()
+    }
+
+    fn blamed_for(&self, stall: &Failure) -> Failure {
+        Failure::new(stall.verdict, stall.violation.clone()).stuck(&self.role, Some(self.error.clone()))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Warns when one failure has ended so many runs that a campaign has tested little else, and says how to get past it.
+//! Warns when one failure has ended a large share of the runs, which then tested little else, and says how to get past it.
 
 use super::disk_errors::edit_without;
 use crate::campaign::{FailureReport, StoryTally};
@@ -32,7 +32,8 @@ pub(super) fn warning(report: &FailureReport<'_>, tally: &StoryTally) -> Option<
         let others = all.keys().filter(|other| *other != feature);
         Some((runs, way_around(feature, others, run.profile)?))
     });
-    match candidates.min() {
+    // If the rehearsal fails too, the runs may have a feature in common by chance.
+    match candidates.min().filter(|_| tally.rehearsal_failure().is_none()) {
         Some((_, way)) => text += &format!(". All its runs had {way}"),
         None => text += ". `shrink` shows what it needs",
     }

@@ -58,7 +58,7 @@ impl Story {
     /// In edition 2 a run fails if any task or thread panics, a main function returns an error or
     /// exits with a code other than 0, or a client does not finish. An async main function gets the
     /// runtime of `#[tokio::main]`. Edition 3 is also strict, has more default faults, and lets each seed
-    /// draw its conditions. The manual has the details in `docs/reference/rust-tests.md`.
+    /// draw its conditions. The manual has the details in `docs/reference/editions.md`.
     ///
     /// # Panics
     /// If there is no such edition.

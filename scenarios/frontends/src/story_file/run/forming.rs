@@ -67,6 +67,11 @@ impl Run {
         }
         self.phases.wait_until_ready(servers, READY).await;
         self.wait_for_announcement(&self.setup.nodes).await;
+        // Adapters keep writing during the storm, so their story settles its disks later. What other clients write
+        // before the storm may be all that their story can lose.
+        if !self.has_only_adapters() && self.starts_formed() {
+            self.settle_disks(nodes);
+        }
         for table in self.clients_of(Phase::Setup).chunk_by(|one, next| one.host.group == next.host.group) {
             if let Some(early) = &early {
                 self.set_up_despite_faults(table, nodes, servers, early).await;
@@ -75,6 +80,24 @@ impl Run {
             for _ in 0..1 + u8::from(self.stage.context().conditions.repeats_setup()) {
                 self.set_up(table, nodes).await;
             }
+        }
+    }
+
+    /// Returns whether the storm has clients, and all of them perform generated operations.
+    pub(super) fn has_only_adapters(&self) -> bool {
+        let clients = self.clients_of(Phase::Storm);
+        !clients.is_empty() && clients.iter().all(|client| client.adapter.is_some())
+    }
+
+    /// Returns whether the story has random faults, and this seed has the condition `formed`.
+    pub(super) fn starts_formed(&self) -> bool {
+        self.setup.storm.as_ref().is_some_and(|storm| !storm.kinds.is_empty() && storm.sequence.is_empty())
+            && self.stage.context().conditions.starts_formed()
+    }
+
+    pub(super) fn settle_disks(&self, nodes: &[Rc<Node>]) {
+        if !self.setup.tests_first_start {
+            self.stage.context().faults.settle_disks(&Vec::from_iter(nodes.iter().map(|node| node.id)));
         }
     }
 

@@ -134,20 +134,14 @@ impl Started {
     /// the storm.
     async fn finish_start(&self, storm: &Storm) -> Duration {
         let (run, mut lasts) = (&self.run, storm.lasts);
-        if storm.kinds.is_empty()
-            || !storm.sequence.is_empty()
-            || !run.stage.context().conditions.starts_formed()
-        {
+        if !run.has_only_adapters() || !run.starts_formed() {
             return lasts;
         }
-        // A client with work of its own might finish it meanwhile.
-        if storm.may_begin_early && self.workload.is_some() && !self.may_change_members() {
+        if storm.may_begin_early && !self.may_change_members() {
             let factor = run.phases.await_first_answer().await;
             lasts *= if storm.may_stretch { factor } else { 1 };
         }
-        if !run.setup.tests_first_start {
-            run.stage.context().faults.settle_disks(&Vec::from_iter(self.nodes.iter().map(|node| node.id)));
-        }
+        run.settle_disks(&self.nodes);
         lasts
     }
 

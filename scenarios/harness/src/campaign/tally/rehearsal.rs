@@ -93,7 +93,7 @@ impl StoryTally {
 
     /// Describes the rehearsal's failure, unless it only got stuck and seeds with faults pass: the clients or checks of
     /// a correct test may wait for a fault.
-    fn rehearsal_failure(&self) -> Option<String> {
+    pub(crate) fn rehearsal_failure(&self) -> Option<String> {
         let needs_fault = self.rehearsal.max_runs.is_some() && self.holds > 0;
         if needs_fault {
             return None;

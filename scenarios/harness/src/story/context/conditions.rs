@@ -176,10 +176,9 @@ impl SeedConditions {
     /// `start`. It still has the seeds that the table assigns to `forming`, so that its first files are tested too.
     pub fn starts_formed(&self) -> bool {
         let drawn = self.drawn.borrow().get(&Dimension::Start).copied();
+        let of_user = || self.set_by_user(Dimension::Start).inspect(|condition| self.settle(*condition));
         let of_seed = || assigned(Dimension::Start, self.setup.random.get().seed, false);
-        self.are_drawn()
-            && drawn.or_else(|| self.set_by_user(Dimension::Start)).unwrap_or_else(of_seed)
-                == Condition::FormedCluster
+        self.are_drawn() && drawn.or_else(of_user).unwrap_or_else(of_seed) == Condition::FormedCluster
     }
 
     pub(crate) fn all(&self) -> Vec<Condition> {

@@ -47,15 +47,12 @@ impl RunEvidence {
         let mut found = failures(claim, witness, self.suspects(stuck));
         let find_first = self.state.borrow_mut().find_first_stall.take();
         if let Some(first) = OptionFuture::from(find_first.map(|find| find(claim))).await.flatten() {
-            let effects = std::mem::take(&mut found);
-            let with_effects = |cause: Failure| effects.iter().cloned().fold(cause, Failure::in_place_of);
+            let effects =
+                if self.may_wait_for(stuck, &first.stuck) { std::mem::take(&mut found) } else { Vec::new() };
             let causes = failures(first.claim, first.witness, self.suspects(&first.stuck));
-            found.extend(causes.into_iter().map(with_effects));
+            found.splice(..0, causes.into_iter().map(|cause| cause.in_place_of(&effects)));
         } else if let Some(node) = StuckNode::among(self.world.repeated_lines()) {
-            let mut effects = std::mem::take(&mut found).into_iter();
-            found.extend(
-                effects.next().map(|first| effects.fold(node.blamed_for(first), Failure::in_place_of)),
-            );
+            found = node.take_blame_for_stalls(found);
         }
         let diagnostics = std::mem::take(&mut self.state.borrow_mut().stall_diagnostics);
         // Asking a program may kill it, so failures are ignored while this flag is set.
@@ -73,6 +70,16 @@ impl RunEvidence {
     /// Like [`stall`](Self::stall), but ends the run at once, without asking the programs.
     pub fn stall_now(&self, claim: &str, witness: String, stuck: &[String]) {
         self.end_with(failures(claim, witness, self.suspects(stuck)));
+    }
+
+    /// Returns whether all of `stuck` are clients, or have the role of one of `unready`. A server of another role that is
+    /// ready may have a bug of its own, which a known failure of the others must not hide.
+    fn may_wait_for(&self, stuck: &[String], unready: &[String]) -> bool {
+        let processes = &self.state.borrow().collected.facts.processes;
+        let is_unready =
+            |role| processes.iter().any(|it| unready.contains(&it.name) && it.identity_role == role);
+        let mut waiting = processes.iter().filter(|process| stuck.contains(&process.name));
+        waiting.all(|it| it.subject == ProcessKind::Client || is_unready(it.identity_role.as_str()))
     }
 
     /// Returns the processes to blame: those that keep exiting with errors, and those named in `stuck`. If one keeps
