@@ -41,7 +41,7 @@ impl<M: Lines> FailedOperation<M> {
             Some(error) => Refusal::of(error).is_some(),
             None => events::can_be_refused(&ended.invoke.f),
         };
-        let error = ended.error.map(|error| error.shown());
+        let error = ended.error.map(|error| error.to_string());
         Some(Self { operation, line: ended.ended_on, error, is_refusal, recorded_call: ended.invoke.time })
     }
 }

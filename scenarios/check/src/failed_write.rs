@@ -23,6 +23,9 @@ pub(super) struct CommentedFailure {
 /// The most operations that are examined of a violation without a counterexample.
 const MOST_SUSPECTS: usize = 3;
 
+/// The most characters that are shown of an error.
+const ERROR_WIDTH: usize = 40;
+
 /// Returns a remark that names a failed operation without which the replies of a violation have no explanation.
 pub(super) fn hint(
     model: &AnyModel,
@@ -38,7 +41,11 @@ pub(super) fn hint(
             .find_map(|reply| explaining(model, history, failures, &[*reply])),
     }?;
     let operation = model.describe(&failure.operation.input, None);
-    let error = failure.error.as_ref().map(|error| format!(", with {error}")).unwrap_or_default();
+    let error = failure.error.as_ref().map(|error| {
+        let ellipsis = if error.chars().count() > ERROR_WIDTH { "…" } else { "" };
+        format!(", with {error:.ERROR_WIDTH$}{ellipsis}")
+    });
+    let error = error.unwrap_or_default();
     let unknown = match imported.history.format {
         Format::Jsonl => "an unknown outcome",
         _ => ":info",

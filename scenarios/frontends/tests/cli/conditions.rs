@@ -110,7 +110,7 @@ fn a_failed_sync_is_named_with_the_way_out() {
 
 fn a_power_loss_is_named_with_the_way_out() {
     // The server refuses to start if its file has lost the content that it never synced.
-    let toml = format!("{SAVER}[faults]\nkinds = ['pauses', 'power-losses']\n");
+    let toml = format!("test-first-start = true\n{SAVER}[faults]\nkinds = ['pauses', 'power-losses']\n");
     let server = "[ -e file ] && [ ! -s file ] && exit 1; : >>file; sync file .; echo data >>file; echo up; exec sleep 9999";
     let Some(folder) = story(&toml, server) else { return };
     let fuzz = "fuzz s.toml --from 0 --seeds 12 --jobs 1 --fail-fast --setting conditions.start=formed";
@@ -164,7 +164,7 @@ fn faults_strike_during_the_setup() {
     esac";
     let Some(folder) = story(SET_UP, script) else { return };
     let fuzz = |options| call(folder.path(), &format!("fuzz s.toml --from 0 --seeds 12 {options}"));
-    fuzz("").code(1).stdout("half a schema").stdout("conditions: faults begin while the cluster forms");
+    fuzz("").code(1).stdout("half a schema").stdout("conditions: faults begin before the cluster has formed");
     fuzz("--setting conditions.start=formed").code(0);
 }
 

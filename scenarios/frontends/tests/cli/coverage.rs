@@ -110,7 +110,7 @@ fn own_folders_and_closures_are_kept() {
     call(folder, "fuzz s.toml --from 0 --seeds 1 --coverage c.info").code(0).stdout("2 of 9 functions ran");
     let lcov = fs::read_to_string(folder.join("c.info")).unwrap();
     assert!(own.iter().all(|name| lcov.contains(&format!("{name}/f.cpp"))), "{lcov}");
-    assert!(lcov.contains("FNDA:0,operator() at line 4"), "{lcov}");
+    assert!(lcov.contains("FNDA:0,{lambda()}::operator() at line 4"), "{lcov}");
 }
 
 fn shards_merge_their_coverage() {

@@ -16,7 +16,7 @@ pub(super) const READY: &str = "ready";
 /// A worker sends this, followed by the index of the request, when a run exceeds its CPU time.
 pub(super) const HUNG: &str = "hung ";
 
-/// A worker may send this before [`HUNG`], followed by a description of the run's latest step.
+/// A worker sends this while a run in a fork is overdue, followed by a description of its latest step.
 pub(super) const HUNG_IN: &str = "latest step ";
 
 /// A worker sends this, followed by milliseconds, when the run in progress has another timeout than its [`Limits`].

@@ -22,8 +22,8 @@ use crate::run::fork::{self, ForkedRuns};
 use crate::run::passes::RehearsalCache;
 use crate::run::{Catalog, ExecutionMode, ForkMode, RunAttempt, RunRequest, mode};
 use crate::story::{Story, ThreadPolicy};
-use crate::support::CommandError;
 use crate::support::os::{self, cpu_time};
+use crate::support::{CommandError, Stopwatch};
 
 /// The interval at which the CPU time of the run in progress is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -36,6 +36,8 @@ struct RunInProgress {
     index: u64,
     /// The CPU time of this process at which it counts as hanging.
     cpu_deadline: Duration,
+    clock: Stopwatch,
+    timeout: Duration,
 }
 
 /// The state that the threads of a worker share.
@@ -109,11 +111,14 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
 fn report_hangs(state: &WorkerState, servers: &[Arc<guard::ForkServer>]) -> ! {
     loop {
         std::thread::park_timeout(CHECK_INTERVAL);
+        // A fork uses no CPU time of this process. The parent ends its run by the clock, so it needs the step beforehand.
+        let is_overdue =
+            lock(&state.in_progress).as_ref().is_some_and(|run| run.clock.elapsed() > run.timeout);
+        if is_overdue && let Some(step) = servers.iter().find_map(|server| server.latest_step()) {
+            _ = send(&format!("{HUNG_IN}{}", step.replace('\n', " ")));
+        }
         let hung = lock(&state.in_progress).take_if(|run| cpu_time() > run.cpu_deadline);
         if let Some(run) = hung {
-            if let Some(step) = servers.iter().find_map(|server| server.latest_step()) {
-                _ = send(&format!("{HUNG_IN}{}", step.replace('\n', " ")));
-            }
             _ = send(&format!("{HUNG}{}", run.index));
         }
     }
@@ -153,7 +158,8 @@ fn answer_requests(
         let mut run_once = |request: &RunRequest| {
             // Allow 50 % extra: a slow run ends by itself at the timeout, and then needs time to write its trace.
             let cpu_deadline = cpu_time().saturating_add(timeout).saturating_add(timeout / 2);
-            *lock(&state.in_progress) = Some(RunInProgress { index, cpu_deadline });
+            *lock(&state.in_progress) =
+                Some(RunInProgress { index, cpu_deadline, clock: Stopwatch::start(), timeout });
             if request.may_branch
                 && let Ok(story) = stories.story_of(request)
                 && let Some(attempt) = snapshots.run(&story, request)

@@ -14,7 +14,7 @@ use stormglass_sim::guard;
 use stormglass_sim::process::debugger;
 
 use super::debug_files::DebugFiles;
-use super::debug_info::warn_of_missing_lines;
+use super::debug_info::{has_lines, warn_of_missing_lines};
 use super::run_text::describe;
 use super::select;
 use super::single_run::repeat;
@@ -170,15 +170,17 @@ impl DebugCommand {
         // A string of JSON is one of Python too.
         let step_to_source =
             format!("python exec({})", serde_json::Value::from(include_str!("step_to_source.py")));
+        let program = std::env::current_exe()?;
         if self.has_stop_point() {
-            commands.extend(["tbreak stormglass_moment", "run", &step_to_source]);
+            commands.extend(["tbreak stormglass_moment", "run"]);
+            // Without lines, the steps would only lead away from the moment.
+            commands.extend((has_lines(&program) != Some(false)).then_some(step_to_source.as_str()));
         }
         commands.push("break rust_panic");
         gdb.args(commands.into_iter().flat_map(|command| ["-ex", command])).args(&self.gdb);
         if !self.has_stop_point() && !self.gdb.iter().any(|argument| argument == "run") {
             gdb.args(["-ex", "run"]);
         }
-        let program = std::env::current_exe()?;
         warn_of_missing_lines(
             &program,
             "Build it in Cargo's default profile (`cargo build`, `cargo test` or `cargo install --debug`), or set \

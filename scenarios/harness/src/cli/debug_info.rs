@@ -24,7 +24,7 @@ pub fn warn_of_missing_lines(program: &Path, remedy: &str) {
 }
 
 /// Returns whether a program has one of the [`SECTIONS`], or `None` if it is no 64-bit, little-endian ELF file.
-fn has_lines(program: &Path) -> Option<bool> {
+pub(super) fn has_lines(program: &Path) -> Option<bool> {
     let data = &ReadCache::new(File::open(program).ok()?);
     let sections = FileHeader64::<LE>::parse(data).ok()?.sections(LE, data).ok()?;
     Some(SECTIONS.iter().any(|name| sections.section_by_name(LE, name).is_some()))

@@ -42,4 +42,4 @@ if gdb.selected_thread() is not None:
     if has_arrived:
         gdb.execute("frame")
     else:
-        print("No source line of the node came soon. Set a breakpoint with `break FILE:LINE`, and `continue`.")
+        print("The run has moved on a little, but reached no source line of the node. Set a breakpoint with `break FILE:LINE`, and `continue`.")
