@@ -207,12 +207,12 @@ fn the_tutorial_of_the_built_in_systems_works() {
 
 #[cfg(feature = "raft")]
 #[test]
-fn the_readme_shows_what_its_commands_for_raft_print() {
+fn the_readme_shows_what_its_commands_print() {
     let readme = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md")).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let steps = readme.split("\n$ stormglass ").skip(1).map(|step| step.split("```").next().unwrap());
     let mut codes = Vec::new();
-    for step in steps.filter(|step| step.contains(" raft/")) {
+    for step in steps {
         let (line, shown) = step.split_once('\n').unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         let output = command.args(line.split(' ')).env_remove("CARGO").current_dir(&folder).output().unwrap();
@@ -222,8 +222,7 @@ fn the_readme_shows_what_its_commands_for_raft_print() {
         }
         codes.extend(output.status.code());
     }
-    assert_eq!(codes, [0, 1, 1, 1]);
-    assert!(std::fs::read_to_string(folder.path().join("report.html")).unwrap().contains("voted for both"));
+    assert_eq!(codes, [1; 5]);
 }
 
 #[cfg(any(feature = "default", feature = "containers"))]

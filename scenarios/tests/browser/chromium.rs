@@ -91,6 +91,18 @@ impl Browser {
         answer["result"]["value"].clone()
     }
 
+    /// Returns a PNG image of the page, in a window of this size.
+    pub(crate) fn screenshot(&mut self, width: u32, height: u32) -> Vec<u8> {
+        let size = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        self.call("Emulation.setDeviceMetricsOverride", &size);
+        self.call("Emulation.setScrollbarsHidden", &json!({ "hidden": true }));
+        // The page draws its diagram again after the window has changed.
+        self.evaluate("new Promise(done => setTimeout(done, 500))");
+        let base64 = self.call("Page.captureScreenshot", &json!({}))["data"].take();
+        let bytes = self.evaluate(&format!("Array.from(atob({base64}), letter => letter.charCodeAt(0))"));
+        serde_json::from_value(bytes).expect("bytes")
+    }
+
     /// Returns what the page reported that a good page does not: errors, and requests for anything but itself.
     pub(crate) fn complaints(&self) -> Vec<&Value> {
         let is_bad = |event: &&Value| match event["method"].as_str().unwrap_or_default() {

@@ -1,6 +1,8 @@
 //! Tests the `--html` reports in headless Chromium. The tests are skipped if it is not installed.
 
 mod chromium;
+#[cfg(feature = "raft")]
+mod readme;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,7 +16,12 @@ const HOSTILE: &str = r#"</script></title></svg><script>document.title='TAKEN'</
 fn stormglass(folder: &Path, arguments: &[&str]) -> Option<String> {
     let has_stories = cfg!(feature = "kv") || !arguments.iter().any(|word| word.starts_with("kv/"));
     let program = has_stories.then_some(env!("CARGO_BIN_EXE_stormglass"))?;
-    let ran = Command::new(program).args(arguments).current_dir(folder).output().expect("starts");
+    let ran = Command::new(program)
+        .args(arguments)
+        .env_remove("CARGO")
+        .current_dir(folder)
+        .output()
+        .expect("starts");
     assert!(ran.status.code().is_some_and(|code| code < 64), "{}", String::from_utf8_lossy(&ran.stderr));
     Some(String::from_utf8(ran.stdout).expect("text"))
 }

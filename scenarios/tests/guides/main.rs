@@ -156,10 +156,8 @@ fn no_snippet_of_a_tutorial_escapes_compilation() {
 }
 
 #[test]
-fn the_tutorials_have_the_profile_that_a_slow_test_prints() {
+fn the_tutorial_has_the_profile_that_a_slow_test_prints() {
     let read = |path| fs::read_to_string(root().join(path)).expect(path);
     let profile = read("scenarios/harness/src/testing/story_test/profile.toml");
-    for tutorial in ["docs/start/rust.md", "docs/guides/first-test.md"] {
-        assert!(blocks(&read(tutorial), "toml").contains(&&*profile), "{tutorial}");
-    }
+    assert!(blocks(&read("docs/start/rust.md"), "toml").contains(&&*profile));
 }

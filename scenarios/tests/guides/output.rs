@@ -10,7 +10,8 @@ use super::{bare, blocks, guides, root};
 fn check_commands_print_what_the_guides_show() {
     let program = env!("CARGO_BIN_EXE_stormglass");
     let mut seen = 0;
-    for (name, guide) in guides() {
+    // The README checks a history that its earlier commands write, and has a test of its own in `builds.rs`.
+    for (name, guide) in guides().into_iter().filter(|(name, _)| name != "README.md") {
         for block in blocks(&guide, "console") {
             for part in block.split("$ ").filter(|part| part.starts_with("stormglass check ")) {
                 seen += 1;

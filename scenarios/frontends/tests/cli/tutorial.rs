@@ -113,7 +113,8 @@ fn sentinel_loses_writes() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     symlink(root.join("docs"), folder.path().join("docs")).unwrap();
     let readme = fs::read_to_string(root.join("README.md")).unwrap();
-    let [line] = Vec::from_iter(readme.lines().filter_map(|line| line.strip_prefix("stormglass ")))[..]
+    let [line] =
+        Vec::from_iter(readme.lines().filter_map(|line| line.strip_prefix("~/.cargo/bin/stormglass ")))[..]
     else {
         panic!("the README has one command without its output")
     };
