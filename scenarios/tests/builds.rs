@@ -225,6 +225,19 @@ fn the_readme_shows_what_its_commands_print() {
     assert_eq!(codes, [1; 5]);
 }
 
+/// The message takes only three times as long as the others, which would be ordinary in a run that is not shrunk.
+#[cfg(feature = "mapreduce")]
+#[test]
+fn a_short_delay_that_a_failure_needs_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+    let output =
+        command.args(["shrink", "mapreduce/swarm:1048:merges-attempts"]).current_dir(&folder).output();
+    let printed = String::from_utf8(output.unwrap().stdout).unwrap();
+    assert!(printed.contains("delayed messages 24 → 1"), "choose a seed that needs one delay:\n{printed}");
+    assert!(printed.contains("to coordinator: it arrives after"), "{printed}");
+}
+
 #[cfg(any(feature = "default", feature = "containers"))]
 #[test]
 fn the_default_build_reads_compose_files() {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use rustc_hash::FxHashMap;
 
 use super::segments::{self, TcpConnections, TcpSegment};
+use super::steps::MAX_NEEDED;
 use super::{EventKind, MessageRole, TEST_NODE, Trace};
 
 /// One message. `sent` and `arrived` are indices of events, and `from` and `to` are indices of nodes.
@@ -77,6 +78,8 @@ pub(super) struct Messages {
     pub(super) exchanges: Vec<Exchange>,
     /// The median latency of the run's messages, in nanoseconds. It is the yardstick for long delays and waits.
     pub(super) usual_delay: u64,
+    /// A message with a longer latency is late.
+    late_after: u64,
 }
 
 /// The least value of [`Messages::usual_delay`].
@@ -109,7 +112,17 @@ impl Messages {
         }
         let usual_delay = median_delay(&all);
         let exchanges = exchanges(trace, &all, usual_delay);
-        Messages { all, kinds: names, exchanges, usual_delay }
+        let late_after = (LATE_LATENCIES * usual_delay).max(MIN_LATE);
+        Messages { all, kinds: names, exchanges, usual_delay, late_after }
+    }
+
+    /// Shrinking gives each message the least latency that the failure allows. If only a few are slower than the rest,
+    /// they count as late, however short their delays are.
+    pub(super) fn notice_remaining_delays(&mut self) {
+        let noticeable = self.usual_delay + self.usual_delay / 2;
+        if self.all.iter().filter(|message| message.delay > Some(noticeable)).count() <= MAX_NEEDED {
+            self.late_after = noticeable;
+        }
     }
 
     pub(super) fn answer_to(&self, request: &TracedMessage) -> Option<&TracedMessage> {
@@ -123,7 +136,7 @@ impl Messages {
     }
 
     pub(super) fn is_late(&self, message: &TracedMessage) -> bool {
-        message.delay.is_some_and(|delay| delay > (LATE_LATENCIES * self.usual_delay).max(MIN_LATE))
+        message.delay.is_some_and(|delay| delay > self.late_after)
     }
 }
 

@@ -242,7 +242,10 @@ impl HtmlReport<'_> {
         let trace = Trace::read(self.trace)?;
         let traced_violation = violation_in(&trace);
         let violation = self.outcome.and_then(|outcome| outcome.violation()).or(traced_violation.as_ref());
-        let messages = Messages::of(&trace);
+        let mut messages = Messages::of(&trace);
+        if self.summary.is_some() {
+            messages.notice_remaining_delays();
+        }
         let spans = spans(&trace, self.outcome);
         let failure = TracedFailure::of(&trace, &spans, violation, messages.usual_delay);
         let witness = violation.map(report::witness).unwrap_or_default();

@@ -96,7 +96,8 @@ function legend(run) {
 // Names the faults: all that the failure needs, or all that there were.
 function faults(view) {
   const all = new Map();
-  for (const step of view.run.steps) if (step.look === 'fault' && step.first <= view.run.end) all.set(step.text, step);
+  const steps = view.run.steps.filter(step => step.look === 'fault' && step.first <= view.run.end), needed = steps.filter(step => step.needed);
+  for (const step of needed.length ? needed : steps) all.set(step.text, step);
   const MOST = data.cluster?.is_explained_by_trail ? 3 : 4, chips = [...all.values()].sort((a, b) => b.score - a.score).slice(0, MOST).sort((a, b) => a.first - b.first).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
   const more = all.size > MOST ? `and ${count(all.size - MOST)} more ` : '';
   const rest = chips.length && data.summary?.startsWith('no faults') ? '(the story itself injects these)' : chips.length ? `(${data.summary})` : data.summary;

@@ -333,8 +333,10 @@ fn note_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
             score += 1.5 * rare;
         }
         let (kind, separator, score) = match event.kind {
-            // What the test does to a node is a fault.
-            EventKind::Note if event.node != TEST_NODE => (StepKind::Fault, " ", run.fault_score()),
+            // What the test does to a node is a fault. The node is the subject, unless the note has its own.
+            EventKind::Note if event.node != TEST_NODE => {
+                (StepKind::Fault, if text.starts_with("the ") { ": " } else { " " }, run.fault_score())
+            }
             EventKind::Note | EventKind::Property => (StepKind::Note, ": ", ROUTINE),
             _ => (StepKind::Note, ": ", score),
         };
