@@ -39,8 +39,7 @@ enum Focus {
 }
 
 pub(super) fn stories() -> Vec<Story> {
-    let story =
-        Story::new("kvraft/generic", "The store passes a cluster test through its public API", generic);
+    let story = Story::new("kvraft/generic", "Clients must see one store, despite faults", generic);
     vec![story.edition(2).may_plant(raft::bugs::Bug::ALL.iter().map(|bug| bug.name()))]
 }
 

@@ -16,7 +16,7 @@ const SERVERS: u64 = 3;
 const STORM: Duration = Duration::from_secs(3);
 
 pub(super) fn story() -> Story {
-    Story::new("raft/generic", "The list passes a cluster test through its public API", generic).edition(2)
+    Story::new("raft/generic", "Clients must see one list, despite faults", generic).edition(2)
 }
 
 async fn generic(stage: Stage) {

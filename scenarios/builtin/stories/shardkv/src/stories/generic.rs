@@ -25,7 +25,7 @@ const CONTROLLERS: u64 = 3;
 const GROUPS: [Gid; 3] = [100, 101, 102];
 
 pub(super) fn stories() -> Vec<Story> {
-    let story = Story::new("shardkv/generic", "The store passes a cluster test while shards move", generic);
+    let story = Story::new("shardkv/generic", "Clients must see one store while shards move", generic);
     vec![story.edition(2).may_plant(raft::bugs::Bug::ALL.iter().map(|bug| bug.name()))]
 }
 
