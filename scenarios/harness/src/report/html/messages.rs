@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use rustc_hash::FxHashMap;
 
 use super::segments::{self, TcpConnections, TcpSegment};
-use super::steps::MAX_NEEDED;
 use super::{EventKind, MessageRole, TEST_NODE, Trace};
 
 /// One message. `sent` and `arrived` are indices of events, and `from` and `to` are indices of nodes.
@@ -116,11 +115,11 @@ impl Messages {
         Messages { all, kinds: names, exchanges, usual_delay, late_after }
     }
 
-    /// Shrinking gives each message the least latency that the failure allows. If only a few are slower than the rest,
-    /// they count as late, however short their delays are.
-    pub(super) fn notice_remaining_delays(&mut self) {
+    /// Shrinking gives each message the least latency that the failure allows. If at most `few` are slower than the
+    /// rest, they count as late, however short their delays are.
+    pub(super) fn notice_remaining_delays(&mut self, few: usize) {
         let noticeable = self.usual_delay + self.usual_delay / 2;
-        if self.all.iter().filter(|message| message.delay > Some(noticeable)).count() <= MAX_NEEDED {
+        if self.all.iter().filter(|message| message.delay > Some(noticeable)).count() <= few {
             self.late_after = noticeable;
         }
     }

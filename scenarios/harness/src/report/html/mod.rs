@@ -244,7 +244,7 @@ impl HtmlReport<'_> {
         let violation = self.outcome.and_then(|outcome| outcome.violation()).or(traced_violation.as_ref());
         let mut messages = Messages::of(&trace);
         if self.summary.is_some() {
-            messages.notice_remaining_delays();
+            messages.notice_remaining_delays(steps::MAX_NEEDED);
         }
         let spans = spans(&trace, self.outcome);
         let failure = TracedFailure::of(&trace, &spans, violation, messages.usual_delay);
