@@ -69,6 +69,17 @@ fn a_page_opens_without_errors_and_explains_a_failure() {
     assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
 }
 
+#[cfg(feature = "mapreduce")]
+#[test]
+fn the_only_delay_that_a_failure_needs_gets_the_highlight() {
+    let Some(mut browser) = Browser::start() else { return };
+    let folder = tempfile::tempdir().expect("a folder");
+    stormglass(folder.path(), &["shrink", "mapreduce/swarm:1048:merges-attempts", "--html", "page.html"]);
+    browser.open(&folder.path().join("page.html"));
+    let highlight = browser.evaluate("document.querySelector('#facts .chip')?.textContent ?? ''");
+    assert!(highlight.as_str().is_some_and(|text| text.contains("it arrives after")), "{highlight}");
+}
+
 #[test]
 fn a_link_opens_an_event() {
     let folder = tempfile::tempdir().expect("a folder");

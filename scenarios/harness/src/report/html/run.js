@@ -93,11 +93,13 @@ function legend(run) {
   for (const line of document.querySelectorAll('[data-needs]')) line.hidden = !has[line.dataset.needs];
 }
 
-// Names the faults: all that the failure needs, or all that there were.
+// Names the faults that the failure needs, or else the late or lost messages that it needs, or else all faults.
 function faults(view) {
   const all = new Map();
-  const steps = view.run.steps.filter(step => step.look === 'fault' && step.first <= view.run.end), needed = steps.filter(step => step.needed);
-  for (const step of needed.length ? needed : steps) all.set(step.text, step);
+  const earlier = view.run.steps.filter(step => step.first <= view.run.end), injected = earlier.filter(step => step.look === 'fault');
+  const messages = data.summary?.startsWith('no faults') ? [] : earlier.filter(step => step.needed && step.messages?.length);
+  const shown = [injected.filter(step => step.needed), messages, injected].find(steps => steps.length) ?? [];
+  for (const step of shown) all.set(step.text, step);
   const MOST = data.cluster?.is_explained_by_trail ? 3 : 4, chips = [...all.values()].sort((a, b) => b.score - a.score).slice(0, MOST).sort((a, b) => a.first - b.first).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
   const more = all.size > MOST ? `and ${count(all.size - MOST)} more ` : '';
   const rest = chips.length && data.summary?.startsWith('no faults') ? '(the story itself injects these)' : chips.length ? `(${data.summary})` : data.summary;
