@@ -206,7 +206,7 @@ pub mod activity {
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
     pub use crate::engine::repeated_lines::RepeatedLine;
     pub use crate::engine::rules::SimulatorRules;
-    pub use crate::engine::workers::WorkerSettings;
+    pub use crate::engine::workers::{WorkerSettings, workers_in_environment};
 }
 
 /// Coverage of a run: the states and messages that followed each other. `Config::coverage` puts it into the outcome.

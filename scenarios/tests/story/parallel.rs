@@ -10,6 +10,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use stormglass::sim::process::Options;
 use stormglass::{Stage, story};
 use tokio::runtime::Builder;
 use tokio::sync::Mutex;
@@ -55,6 +56,13 @@ async fn two_workers(stage: Stage) {
 #[should_panic(expected = "an update is lost")]
 async fn the_setting_works_in_edition_1(stage: Stage) {
     in_main_runtime(stage).await;
+}
+
+#[story(edition = 1, from = 1)]
+#[should_panic(expected = "an update is lost")]
+async fn the_variable_works_in_edition_1(stage: Stage) {
+    let options = Options::new().env("TOKIO_WORKER_THREADS", "2");
+    stage.world().wait(stage.world().process_with("server", options, add_twice)).await;
 }
 
 #[story(edition = 3, from = 1)]

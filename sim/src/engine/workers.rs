@@ -7,6 +7,11 @@ use crate::NodeId;
 /// The environment variable from which tokio takes its default number of workers.
 pub(crate) const VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
+/// Returns the number of workers that `TOKIO_WORKER_THREADS` asks for in the calling process.
+pub fn workers_in_environment() -> Option<usize> {
+    std::env::var(VARIABLE).ok()?.parse().ok()
+}
+
 /// How a world treats the multi-thread runtimes of its linked processes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct WorkerSettings {

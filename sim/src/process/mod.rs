@@ -166,8 +166,8 @@ impl World {
     ///
     /// `main` is the async function under `#[tokio::main]`, or the whole `main` function. It is called again
     /// at every restart. The process ends when it returns. An async function gets tokio's
-    /// multi-thread runtime in a story from edition 2 on, and otherwise the current-thread runtime. Its tasks overlap only
-    /// if the story sets `workers`, or if the process has `TOKIO_WORKER_THREADS`.
+    /// multi-thread runtime in a story from edition 2 on, and otherwise the current-thread runtime. In any edition, its tasks
+    /// run in parallel if the story sets `workers`, or if the process has `TOKIO_WORKER_THREADS`.
     ///
     /// ```standalone_crate
     /// use std::time::Duration;

@@ -2,8 +2,9 @@
 //! frozen set of defaults that `support/versions.rs` lists.
 
 use stormglass_sim::Sim;
-use stormglass_sim::activity::WorkerSettings;
+use stormglass_sim::activity::{WorkerSettings, workers_in_environment};
 use stormglass_sim::fs::FileSystem;
+use tokio::runtime::Builder;
 
 use super::Story;
 use crate::outcome::StoryKind;
@@ -42,13 +43,21 @@ impl StoryRules {
         if self.edition.has_realistic_defaults {
             sim.set_file_system(FileSystem::Ext4);
         }
-        if self.edition.has_realistic_defaults || self.workers.is_some() {
-            sim.main_runtime(tokio::runtime::Builder::new_multi_thread);
-        }
+        let has_workers = self.edition.has_realistic_defaults || self.workers.is_some();
+        sim.main_runtime(if has_workers { Builder::new_multi_thread } else { runtime_of_edition_1 });
         sim.set_workers(WorkerSettings {
             count: self.workers,
             follows_runtime: self.edition.preempts_own_runtimes,
         });
+    }
+}
+
+/// Returns the current-thread runtime, unless the calling process asks for several workers. That runtime would ignore the
+/// request, and the test would pass without the parallel tasks that its user expects.
+fn runtime_of_edition_1() -> Builder {
+    match workers_in_environment() {
+        Some(2..) => Builder::new_multi_thread(),
+        _ => Builder::new_current_thread(),
     }
 }
 
