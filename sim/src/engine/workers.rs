@@ -7,7 +7,8 @@ use crate::NodeId;
 /// The environment variable from which tokio takes its default number of workers.
 pub(crate) const VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
-/// Returns the number of workers that `TOKIO_WORKER_THREADS` asks for in the calling process.
+/// Returns the value of `TOKIO_WORKER_THREADS`, or `None` if it is not set or not a number. Inside a simulated process, this
+/// reads the environment of that process.
 pub fn workers_in_environment() -> Option<usize> {
     std::env::var(VARIABLE).ok()?.parse().ok()
 }

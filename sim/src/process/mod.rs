@@ -165,9 +165,11 @@ impl World {
     /// simulated.
     ///
     /// `main` is the async function under `#[tokio::main]`, or the whole `main` function. It is called again
-    /// at every restart. The process ends when it returns. An async function gets tokio's
-    /// multi-thread runtime in a story from edition 2 on, and otherwise the current-thread runtime. In any edition, its tasks
-    /// run in parallel if the story sets `workers`, or if the process has `TOKIO_WORKER_THREADS`.
+    /// at every restart. The process ends when it returns.
+    ///
+    /// In a story, an async `main` runs on tokio's multi-thread runtime with one worker, so its tasks do not overlap. To
+    /// run them in parallel, set the story's `workers` or the variable `TOKIO_WORKER_THREADS` to 2 or more. If neither is
+    /// set, edition 1 uses the current-thread runtime. A [`Sim`](crate::Sim) without a story always uses that runtime.
     ///
     /// ```standalone_crate
     /// use std::time::Duration;

@@ -43,8 +43,8 @@ impl StoryRules {
         if self.edition.has_realistic_defaults {
             sim.set_file_system(FileSystem::Ext4);
         }
-        let has_workers = self.edition.has_realistic_defaults || self.workers.is_some();
-        sim.main_runtime(if has_workers { Builder::new_multi_thread } else { runtime_of_edition_1 });
+        let is_multi_thread = self.edition.has_realistic_defaults || self.workers.is_some();
+        sim.main_runtime(if is_multi_thread { Builder::new_multi_thread } else { runtime_of_edition_1 });
         sim.set_workers(WorkerSettings {
             count: self.workers,
             follows_runtime: self.edition.preempts_own_runtimes,
@@ -52,8 +52,10 @@ impl StoryRules {
     }
 }
 
-/// Returns the current-thread runtime, unless the calling process asks for several workers. That runtime would ignore the
-/// request, and the test would pass without the parallel tasks that its user expects.
+/// Chooses the runtime for an async main function in edition 1. It is called inside the simulated process.
+///
+/// The default is tokio's current-thread runtime, which ignores `TOKIO_WORKER_THREADS`. If that variable is 2 or more, the
+/// process gets the multi-thread runtime instead. Otherwise a test that asks for parallel tasks would pass without them.
 fn runtime_of_edition_1() -> Builder {
     match workers_in_environment() {
         Some(2..) => Builder::new_multi_thread(),

@@ -56,7 +56,7 @@ const LIMIT: Duration = Duration::from_secs(3600);
 ///
 /// Nodes cannot change the host. [`guard`](guard#the-host) says what the test itself may change.
 ///
-/// This has the rules of edition 1; [`Story::check`] can have those of edition 3.
+/// `check` always uses edition 1. For a later one, set [`Story::edition`] and call [`Story::check`].
 ///
 /// A failing seed is repeated in the other process before it is reported. The message says if the second run differs. A
 /// call starts the test program at most once.
