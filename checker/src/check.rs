@@ -199,12 +199,6 @@ impl<M: Model> Checker<M> {
         with_sentence(model, history, result);
         &self.result
     }
-
-    /// Checks a history.
-    #[deprecated(since = "0.2.0", note = "renamed to `check`")]
-    pub fn judge(&mut self, history: &[Operation<M::Input, M::Output>]) -> &CheckResult {
-        self.check(history)
-    }
 }
 
 fn check_in(

@@ -59,12 +59,10 @@ mod model;
 pub mod models;
 mod object;
 pub mod online;
-pub mod page;
 mod partitions;
 mod path;
 mod progress;
 mod refine;
-mod renamed;
 mod role;
 mod round_robin;
 mod shrink;
@@ -95,13 +93,9 @@ pub use path::Paths;
 #[doc(hidden)]
 pub use progress::Progress;
 pub use refine::{Refined, refine};
-#[expect(deprecated, reason = "programs that use the old names compile")]
-pub use renamed::{Judge, judge, judge_by, judge_on, tell};
 pub use role::{Answer, Role};
 #[doc(hidden)]
 pub use sort::{CollectByInsert, Sort};
 #[doc(hidden)]
 pub use split_mix::split_mix;
-#[expect(deprecated, reason = "programs that use the old names compile")]
-pub use verdict::Judgement;
 pub use verdict::{Budget, CheckResult, Counterexample, Verdict, Why};

@@ -86,10 +86,6 @@ pub struct CheckResult {
     pub refuted_by: Option<Path>,
 }
 
-/// A verdict, and how it was reached.
-#[deprecated(since = "0.2.0", note = "renamed to `CheckResult`")]
-pub type Judgement = CheckResult;
-
 impl CheckResult {
     /// Returns the result of an empty history.
     pub(crate) fn nothing() -> Self {

@@ -54,7 +54,7 @@ fn slow_disk(stage: &Stage, node: NodeId) {
     stage.world().disk(node, |disk| disk.configure(|config| config.sync = sync));
 }
 
-#[stormglass::story(edition = 3, native = true)]
+#[stormglass::story(native = true)]
 #[ignore = "the commands of the guide run it"]
 async fn no_number_twice(stage: Stage) {
     let dispenser = stage.world().node("dispenser", numbers::dispenser);
@@ -71,7 +71,7 @@ async fn keep_running() {
     }
 }
 
-#[stormglass::story(edition = 3, native = true)]
+#[stormglass::story(native = true)]
 #[ignore = "the commands of the guide run it"]
 async fn bad_disks(stage: Stage) {
     let dispenser = stage.world().node("dispenser", keep_running);

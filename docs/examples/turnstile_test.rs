@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use stormglass::{Stage, Weather};
 
-#[stormglass::story(edition = 3)]
+#[stormglass::story]
 #[ignore = "the commands of the guide run it"]
 async fn every_visitor_is_counted_once(stage: Stage) {
     let counter = stage.world().node("counter", turnstile::counter);

@@ -19,7 +19,7 @@ async fn visitor() {
     }
 }
 
-#[stormglass::story(edition = 3)]
+#[stormglass::story]
 #[ignore = "another test runs it"]
 async fn no_number_is_given_twice(stage: Stage) {
     let server = stage.world().process("server", visits::serve);

@@ -27,8 +27,6 @@ mod registry;
 
 pub use stormglass_checker as checker;
 pub use stormglass_frontends::cli;
-#[expect(deprecated, reason = "former names stay")]
-pub use stormglass_harness::Fall;
 pub use stormglass_harness::{
     Call, Client, Finding, History, Operations, Outcome, ReadResult, Seeds, Stage, Step, Story, Tested,
     Verdict, Violation, ViolationKind, Weather, WriteResult, check, cluster, lies, linearizable, story,

@@ -36,7 +36,7 @@ fn the_help_describes_the_command_itself() {
 #[test]
 fn options_are_spelled_alike_in_all_commands() {
     expect("merge ../../scenarios/tests/released/campaign.json --json", 0, "\"stories\"");
-    for option in ["--findings f", "--out f", "--cpu-limit 1s", "--timeout 1s", "--patience 1s"] {
+    for option in ["--findings f", "--out f", "--cpu-limit 1s", "--timeout 1s"] {
         expect(&format!("exec {option} --help"), 0, "--findings <DIR>");
     }
     let check = |model| stormglass(&format!("check fine.jsonl --model {model}"));

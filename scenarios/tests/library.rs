@@ -4,7 +4,7 @@ use std::panic::catch_unwind;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use stormglass::{Seeds, check};
+use stormglass::{Seeds, Stage, Story, check};
 
 fn message(test: impl FnOnce() + std::panic::UnwindSafe) -> String {
     *catch_unwind(test).expect_err("a failure").downcast::<String>().expect("a text")
@@ -43,18 +43,18 @@ fn the_message_names_the_seed_and_how_to_replay_it() {
 fn a_stall_is_a_failure() {
     let text = message(|| check(Seeds::one(1), |_| std::future::pending()));
     assert!(text.contains("DEADLOCK") && !text.contains("ended with an error"), "{text}");
-    let text = message(|| {
-        check(Seeds::one(1), |world| async move {
-            let server =
-                world.node("server", || async { Err::<(), _>(std::io::Error::other("no such disk")) });
-            stormglass_sim::time::sleep(Duration::from_secs(1)).await;
-            assert_eq!(world.errors().len(), 1);
-            world.crash(server);
-            world.restart(server);
-            assert_eq!(world.errors().len(), 0);
-            std::future::pending().await
-        });
-    });
+    let restarts = |stage: Stage| async move {
+        let world = stage.world();
+        let server = world.node("server", || async { Err::<(), _>(std::io::Error::other("no such disk")) });
+        stage.allow_exits(server);
+        stormglass_sim::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(world.errors().len(), 1);
+        world.crash(server);
+        world.restart(server);
+        assert_eq!(world.errors().len(), 0);
+        std::future::pending().await
+    };
+    let text = message(|| Story::new("restarts", "it ends", restarts).check(Seeds::one(1)));
     assert!(
         text.contains("server ended with an error at 1s and was not started again: no such disk"),
         "{text}"

@@ -169,10 +169,6 @@ pub use seed::{ParseSeedError, Seed};
 pub use sim::Sim;
 pub use world::{Damage, Factory, IntoExit, World, notify_watchers};
 
-/// The former name of [`CrashPoint`]. Variants cannot be imported from a deprecated alias.
-#[doc(hidden)]
-pub use engine::crash_point::CrashPoint as Juncture;
-
 /// Random decisions. All of them come from named streams of the [`Seed`], can be recorded, and can be overridden
 /// one by one.
 ///
@@ -186,10 +182,6 @@ pub mod chance {
     pub use crate::model::random::{
         Decision, DecisionKind, DecisionListener, Overrides, Ratio, Redraw, StreamName,
     };
-
-    /// See [`DecisionListener`].
-    #[deprecated(since = "0.2.0", note = "renamed to `DecisionListener`")]
-    pub type Witness = DecisionListener;
 }
 
 #[doc(hidden)]
@@ -206,7 +198,6 @@ pub mod activity {
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
     pub use crate::engine::repeated_lines::RepeatedLine;
     pub use crate::engine::rules::SimulatorRules;
-    pub use crate::engine::workers::{WorkerSettings, workers_in_environment};
 }
 
 /// Coverage of a run: the states and messages that followed each other. `Config::coverage` puts it into the outcome.

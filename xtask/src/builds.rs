@@ -56,7 +56,7 @@ impl Builds {
         let mut command = Command::new(first);
         command.args(["determinism", "--seeds", &self.seeds.to_string()]);
         for other in others {
-            command.arg("--beside").arg(other);
+            command.arg("--against").arg(other);
         }
         match command.status().map_err(|error| format!("{}: {error}", first.display()))? {
             status if status.success() => Ok(()),

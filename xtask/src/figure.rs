@@ -24,21 +24,6 @@ pub(crate) struct Figure {
 /// The systems whose experiments run long enough to be worth an optimised build.
 const LONG: [&str; 3] = ["mapreduce", "raft", "shardkv"];
 
-/// The former commands that begin with the name of their system.
-const FORMER: &str = "bitcoin-double-spends chain-reads chardonnay-locks dfs-staleness dynamo-versions \
-    dynamodb-throttling farm-recovery gfs-appends grove-reads lambda-caches mapreduce-figure memcache-queries \
-    mutex-messages paxos-duels pbft-liars quorum-staleness ray-tasks shardkv-moves spanner-waits sundr-detection \
-    swim-detection transport-throughput twopc-costs vmft-delays zookeeper-throughput";
-
-/// Returns the system whose figure a former command wrote.
-pub(crate) fn system_of(command: &str) -> Option<&'static str> {
-    match command {
-        "figure16" => Some("raft"),
-        "snapshot-cuts" => Some("snapshots"),
-        _ => FORMER.split(' ').find(|former| *former == command)?.split('-').next(),
-    }
-}
-
 /// Builds the experiment of a system, without the other systems, and returns its path.
 pub(crate) fn build(system: &str, profile: &str) -> Result<PathBuf, String> {
     let only = ["--package", "stormglass-systems", "--no-default-features", "--features", system];
@@ -82,24 +67,5 @@ impl Figure {
             true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
             false => Err(format!("{}: {}", program.display(), output.status)),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_former_command_names_an_experiment_and_its_page() {
-        let commands: Vec<&str> = FORMER.split(' ').chain(["figure16", "snapshot-cuts"]).collect();
-        assert_eq!(commands.len(), 27);
-        for command in commands {
-            let system = system_of(command).expect(command);
-            assert!(root().join(format!("systems/benches/{system}.rs")).is_file(), "{command}");
-            let path = root().join(format!("docs/systems/{system}.md"));
-            let page = std::fs::read_to_string(path).expect(system);
-            assert!(page.contains("<!-- figure -->"), "{command}");
-        }
-        assert_eq!(system_of("bug-table"), None);
     }
 }

@@ -66,11 +66,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let mut arguments: Vec<_> = env::args_os().collect();
-    if let Some(system) = arguments.get(1).and_then(|command| figure::system_of(command.to_str()?)) {
-        arguments.splice(1..2, ["figure".into(), system.into()]);
-    }
-    let outcome = match Command::parse_from(arguments) {
+    let outcome = match Command::parse() {
         Command::Api(api) => api.run(),
         Command::Bench(bench) => bench.run(),
         Command::BugTable(table) => table.run(),

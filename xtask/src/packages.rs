@@ -30,8 +30,8 @@ enum Part {
 }
 
 /// The crates that go to the registry. The command needs dozens more, so it ships as an archive and a wheel.
-const PUBLISHED: [&str; 5] =
-    ["stormglass-checker", "stormglass-harness", "stormglass-macros", "stormglass-sim", "stormglass-test"];
+const PUBLISHED: [&str; 4] =
+    ["stormglass-checker", "stormglass-harness", "stormglass-macros", "stormglass-sim"];
 
 /// The test of the new project. `sometimes!` must not put warnings into it.
 const TEST: &str = r#"#![deny(warnings)]
@@ -125,7 +125,7 @@ fn use_the_packages(folder: &Path) -> Result<(), String> {
     let project = new_project(folder)?;
     let manifest = format!(
         "package = {{ name = 'project', edition = '2024' }}\n[dev-dependencies]\nstormglass-sim = '{VERSION}'\n\
-         stormglass = {{ package = 'stormglass-test', version = '{VERSION}' }}\n"
+         stormglass = {{ package = 'stormglass-harness', version = '{VERSION}' }}\n"
     );
     fs::write(project.join("Cargo.toml"), manifest).map_err(|error| error.to_string())?;
     let patches = patches(&workspace, |package| unpacked(&package.name));
@@ -160,7 +160,10 @@ fn install(folder: &Path, options: &[String]) -> Result<Command, String> {
 fn use_in_a_project(folder: &Path) -> Result<(), String> {
     let (project, git) = (new_project(folder)?, address());
     cargo(&project, &["add", "--quiet", "stormglass-sim", "--git", &git])?;
-    cargo(&project, &["add", "--quiet", "--dev", "stormglass-test", "--rename=stormglass", "--git", &git])?;
+    cargo(
+        &project,
+        &["add", "--quiet", "--dev", "stormglass-harness", "--rename=stormglass", "--git", &git],
+    )?;
     cargo(&project, &RUN_TEST)
 }
 

@@ -137,19 +137,6 @@ impl Workspace {
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_forwarding_manifest_has_the_version_and_dependencies_of_its_package() {
-        let read = |path| std::fs::read_to_string(root().join(path)).unwrap();
-        let (forwarding, shared) = (read("mutants/Cargo.toml"), read("Cargo.toml"));
-        let workspace = Workspace::read().unwrap();
-        let package = workspace.owner(Path::new("scenarios/mutants/src/main.rs")).unwrap();
-        let names = package.dependencies.iter().map(|dependency| &*dependency.name);
-        for name in names.chain(["version", "edition"]) {
-            let line = shared.lines().find(|line| line.starts_with(&format!("{name} = "))).unwrap();
-            assert!(forwarding.lines().any(|other| other == line), "mutants/Cargo.toml lacks {line}");
-        }
-    }
-
     /// Every edge here makes a change of one system rebuild another.
     #[test]
     fn a_system_builds_only_those_that_it_runs_on() {

@@ -25,7 +25,6 @@ mod many;
 mod necessary;
 mod online;
 mod oracle;
-mod page;
 mod pruned;
 mod refined;
 mod serialized;

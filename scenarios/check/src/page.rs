@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use stormglass_checker::format::Imported;
 use stormglass_checker::format::events::NemesisEvent;
 use stormglass_checker::format::fields::Lines;
-use stormglass_checker::page::states_after;
 use stormglass_checker::transactions::Recorded;
-use stormglass_checker::{ClientNames, workloads};
-use stormglass_harness::internal::{HistoryPage, Operation, circle};
+use stormglass_checker::{ClientNames, Next, workloads};
+use stormglass_harness::internal::{HistoryPage, Operation, circle, cut, printable};
 
 use super::Level;
 use super::objects::File;
@@ -57,13 +56,54 @@ pub(super) fn of_workload(history: &[workloads::Operation], clients: &ClientName
     history.iter().map(operation).collect()
 }
 
+/// The most operations of one key whose states are shown, the most possible states after one, and their longest text.
+const MAX_STEPS: usize = 20_000;
+const MAX_STATES: usize = 8;
+const MAX_CHARS: usize = 160;
+
 /// Adds the states after the operations, in the order that explains them.
 pub(super) fn add_states<M: Lines>(operations: &mut [Operation], model: &M, file: &File<M>, order: &[usize]) {
-    for (index, state) in states_after(model, &file.history.operations, order) {
-        if let Some(operation) = operations.get_mut(index) {
-            operation.state = Some(state);
+    let history = &file.history.operations;
+    let mut keys: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for index in order {
+        keys.entry(model.key(&history[*index].input)).or_default().push(*index);
+    }
+    for (key, order) in keys {
+        let mut states = vec![model.init()];
+        for index in order.into_iter().take(MAX_STEPS) {
+            states = states_after(model, &states, &history[index]);
+            // With too many possible states, or after a step that the model does not allow, none is better than a wrong one.
+            if states.is_empty() || states.len() > MAX_STATES {
+                break;
+            }
+            if let Some(operation) = operations.get_mut(index) {
+                let words: Vec<_> = states.iter().map(|state| model.show(key, state)).collect();
+                operation.state = Some(cut(&printable(&words.join(" or ")), MAX_CHARS));
+            }
         }
     }
+}
+
+/// Returns the distinct states to which an operation can lead from any of `states`.
+fn states_after<M: Lines>(
+    model: &M,
+    states: &[M::State],
+    operation: &stormglass_checker::Operation<M::Input, M::Output>,
+) -> Vec<M::State> {
+    let mut following = Vec::new();
+    for state in states {
+        let next = match model.step(state, &operation.input, operation.output()) {
+            Next::Nowhere => Vec::new(),
+            Next::One(state) => vec![state],
+            Next::Any(states) => states,
+        };
+        for state in next {
+            if !following.contains(&state) {
+                following.push(state);
+            }
+        }
+    }
+    following
 }
 
 /// Converts the events of Jepsen's fault injector (the nemesis) to faults for the report. A fault

@@ -37,7 +37,7 @@ pub struct CheckSpec {
     pub(super) missing_is_empty: bool,
     /// State before the first operation: a value for every key, key=value,…, @FILE with JSON, or first-read
     /// for what the first read of each key returned. The default is missing, empty, zero or free
-    #[arg(long, value_name = "STATE", value_parser = Initial::parse, alias = "opening", help_heading = RULES)]
+    #[arg(long, value_name = "STATE", value_parser = Initial::parse, help_heading = RULES)]
     pub(super) initial: Option<Initial>,
     /// Meaning of a compare-and-set that ends with :fail in an event log
     #[arg(long, value_enum, default_value = "not-executed", value_name = "MEANING", help_heading = INPUT, hide_short_help = true)]

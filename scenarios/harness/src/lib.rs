@@ -62,8 +62,8 @@ pub use stormglass_checker as checker;
 /// to finish. A failure is reduced, explained in an HTML report, and kept in a file that later tests run first. The environment variable
 /// `STORMGLASS_SEED` makes the test run one seed only.
 ///
-/// Settings are its arguments, as in `story(edition = 3, seeds = 500)`. The manual lists them in
-/// `docs/guides/stories.md`. New tests should set [`edition = 3`](Story::edition).
+/// Settings are its arguments, as in `story(seeds = 500)`. The manual lists them in
+/// `docs/guides/stories.md`.
 ///
 /// Each seed runs in another process, so the function cannot change the memory of the test. With `#[should_panic]` a failure is
 /// neither reduced nor kept.
@@ -73,7 +73,7 @@ pub use stormglass_checker as checker;
 pub use stormglass_macros::story;
 pub use stormglass_sim as sim;
 
-pub use campaign::compat::{Finding, Outcome};
+pub use campaign::stored::{Finding, Outcome};
 pub use outcome::{ActionCounts, Operations, Tested, Verdict, Violation, ViolationKind};
 pub use story::clients::{Client, Step};
 pub use story::history::{Call, History, linearizable};
@@ -83,7 +83,3 @@ pub use story::{Story, lies};
 pub use testing::check::check;
 pub use testing::seeds::Seeds;
 pub use weather::Weather;
-
-/// See [`Violation`].
-#[deprecated(since = "0.2.0", note = "renamed to `Violation`")]
-pub type Fall = Violation;

@@ -58,8 +58,7 @@ pub(crate) fn answer(request: &str) -> Result<(), String> {
     let changed =
         request.since.as_ref().map(|commit| since::changed_lines(workspace.root(), commit)).transpose()?;
     let mut crates = numbering::read(&workspace, &workspace.chosen(&request)?)?;
-    let paths: Vec<PathBuf> = request.paths.iter().flat_map(|path| subcrates::moved(&crates, path)).collect();
-    numbering::restrict(&mut crates, &paths)?;
+    numbering::restrict(&mut crates, &request.paths)?;
     subcrates::retain_built(&mut crates, &workspace, &request)?;
     let Built { program, dropped, sources } = compile::program(&request, &workspace, &crates)?;
 

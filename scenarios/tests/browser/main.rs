@@ -28,7 +28,7 @@ fn stormglass(folder: &Path, arguments: &[&str]) -> Option<String> {
 
 /// Runs that fail. The second one holds without its faults.
 const LOST_REPLY: &str = "kv/lost_reply:1:err-version-after-resend";
-const TWO_HOLDERS: &str = "kv/two_lock_holders:24:maybe-takes-lock";
+const TWO_HOLDERS: &str = "kv/two_lock_holders:38:maybe-takes-lock";
 
 /// Returns a browser and the HTML report of a run that fails.
 fn page_of_a_failure(folder: &Path, run: &str) -> Option<(Browser, PathBuf)> {

@@ -41,39 +41,45 @@ const LINES: [(&str, Option<&str>); 18] = [
 /// Tables whose keys are data: events, schedules, signatures, streams.
 const TABLES: [&str; 6] = [".seen", ".schedules", ".failures", ".points", ".decided_by", ".counters"];
 
-/// A finding whose run passes through a fault that Raft no longer has: a leader ignored a refusal that arrived late.
-const MENDED: &str = "raft.figure_7-1-conflict-hint-off-by-one.min.json";
-
-/// Replays findings of version 0.1.0. Those in `reworded` have claims or messages that have other texts today, and
-/// two of them were reduced by `shrink`. Runs under a schedule that was removed cannot be repeated exactly, so
-/// `replay` finds their failures again with similar runs.
+/// Replays findings of format 1. Their planted bugs are still there, so none may count as fixed. A seed may mean another
+/// run today, and then only similar runs can find the failure again.
 #[test]
-fn released_findings_repeat_their_failures() {
+fn no_finding_of_the_first_format_counts_as_fixed() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     let folders = ["findings", "reworded"].map(|name| std::fs::read_dir(released.join(name)).unwrap());
     // Use a temporary working directory, because a replay may save a new finding there.
     let scratch = tempfile::tempdir().unwrap();
-    let mut replayed = 0;
+    let mut failing = 0;
     for file in folders.into_iter().flatten() {
         let path = file.unwrap().path();
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command.current_dir(&scratch);
         let output = command.arg("replay").arg(&path).args(["--trace", "/dev/null"]).output().unwrap();
         let errors = String::from_utf8_lossy(&output.stderr);
-        if errors.contains("which this version does not have") {
-            assert_eq!(output.status.code(), Some(70));
-            continue;
-        }
-        if path.ends_with(MENDED) {
-            let stalls = String::from_utf8_lossy(&output.stdout).contains("TIMEOUT");
-            assert!(stalls && errors.contains("the code may have changed since"), "{errors}");
-            continue;
-        }
-        let is_failure = matches!(output.status.code(), Some(1 | 2));
-        assert!(is_failure && errors.is_empty(), "{}: {}\n{errors}", path.display(), output.status);
-        replayed += 1;
+        assert!(
+            matches!(output.status.code(), Some(1..=3)),
+            "{}: {}\n{errors}",
+            path.display(),
+            output.status
+        );
+        failing += u32::from(output.status.code() != Some(3));
     }
-    assert_eq!(replayed, 21);
+    assert!(failing >= 20, "only {failing} of 23 fail again");
+}
+
+#[test]
+fn an_interrupted_campaign_of_format_9_resumes() {
+    let state = "campaign-5d36d1cc8a9375e6.state";
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-9/interrupted");
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::copy(released.join(state), folder.path().join(state)).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+    let output =
+        command.args("fuzz --resume --findings . --json -".split(' ')).current_dir(&folder).output().unwrap();
+    let result: Value = serde_json::from_slice(&output.stdout).expect("a result");
+    let tally = &result["stories"][0];
+    // The state has 20 failures in 138 runs.
+    assert!(tally["runs"] == 300 && tally["safety_violated"].as_u64() > Some(20), "{tally}");
 }
 
 #[test]

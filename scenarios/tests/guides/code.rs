@@ -189,7 +189,7 @@ mod from_turmoil {
         matches!(timeout(Duration::from_secs(5), TcpStream::connect("server:80")).await, Ok(Ok(_)))
     }
 
-    #[stormglass::story(edition = 3)]
+    #[stormglass::story]
     async fn a_partition_prevents_connections(stage: Stage) {
         let world = stage.world();
         let server = world.node("server", serve);

@@ -40,7 +40,7 @@ impl Cluster {
 
     pub(crate) fn client(&self, line: &str) -> Process {
         let (system, servers) = (self.system, self.addresses.join(","));
-        Process::start(&self.folder, &format!("client {system} --servers {servers} --patience 30s {line}"))
+        Process::start(&self.folder, &format!("client {system} --servers {servers} --timeout 30s {line}"))
     }
 
     /// Runs a client command and expects exit code 0.
@@ -51,7 +51,7 @@ impl Cluster {
 
     /// Returns the lines of `client raft status`.
     fn status(&self) -> Vec<String> {
-        let line = format!("client raft --servers {} --patience 1s status", self.addresses.join(","));
+        let line = format!("client raft --servers {} --timeout 1s status", self.addresses.join(","));
         Process::start(&self.folder, &line).wait().out.lines().map(str::to_owned).collect()
     }
 

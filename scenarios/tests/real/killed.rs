@@ -34,13 +34,13 @@ struct Observed {
 fn kill(folder: &Path, flags: &'static str, hold: &str) -> Observed {
     let mut server = Server::start(folder, flags);
     let load = server
-        .client("--patience 30s load --clients 4 --keys 8 --pause 10ms --time 5min --history load.jsonl");
+        .client("--timeout 30s load --clients 4 --keys 8 --pause 10ms --time 5min --history load.jsonl");
     let key = until("the load's keys", || first_key(&load.out()));
     let (mut puts, mut lockers, mut versions) = (Vec::new(), Vec::new(), vec![]);
     let mut floor = 0;
     for round in 0..KILLS {
         until("progress of the load", || (server.version(&key) >= floor + PROGRESS).then_some(()));
-        let lock = format!("--patience 1min lock lock --hold {hold}");
+        let lock = format!("--timeout 1min lock lock --hold {hold}");
         lockers.extend((0..LOCKERS).map(|_| server.client(&lock)));
         until("a holder of the lock", || lockers.iter().any(holds).then_some(()));
         for n in 0..3 {
@@ -50,7 +50,7 @@ fn kill(folder: &Path, flags: &'static str, hold: &str) -> Observed {
         }
         let before = server.version(&key);
         let (late, value) = (format!("late-{round}"), format!("value-{round}"));
-        let put = server.client(&format!("--patience 30s put {late} {value} --version 0"));
+        let put = server.client(&format!("--timeout 30s put {late} {value} --version 0"));
         server.restart();
         floor = server.version(&key);
         versions.push((before, floor));

@@ -89,7 +89,7 @@ fn unreachable_servers_and_invalid_arguments_are_reported() {
         ("put k v", 1, "certainly not done"),
         ("put k v --version 0", 1, "certainly not installed"),
     ] {
-        let line = format!("client kvraft --servers {unused} --patience 1s {line}");
+        let line = format!("client kvraft --servers {unused} --timeout 1s {line}");
         Process::start(folder.path(), &line).wait().code(code).stdout(words);
     }
     for (line, words) in [

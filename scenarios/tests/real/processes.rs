@@ -200,7 +200,7 @@ impl Server {
         let mut process = Process::start(&self.folder, &line);
         until("a server that answers", || {
             assert!(process.is_running(), "`{line}` ended: {}", process.err());
-            (self.client("--patience 1s get nothing").wait().code == Some(1)).then_some(())
+            (self.client("--timeout 1s get nothing").wait().code == Some(1)).then_some(())
         });
         self.process = Some(process);
     }

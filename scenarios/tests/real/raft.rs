@@ -102,7 +102,7 @@ fn members_are_added_and_removed() {
     for value in ["a", "b", "c"] {
         client(&format!("append {value}")).code(0);
     }
-    let status = client("--patience 2s snapshot").stdout("\tno answer").out;
+    let status = client("--timeout 2s snapshot").stdout("\tno answer").out;
     // The last append is entry 7, or a later one if a busy host has caused more elections.
     let index = |field: &str| field.strip_prefix("snapshot ")?.parse::<u64>().ok();
     assert!(status.split(['\t', '\n']).filter_map(index).any(|index| index >= 7), "{status}");
@@ -112,7 +112,7 @@ fn members_are_added_and_removed() {
     until("a learner that has caught up", || (client("members promote 4").code == Some(0)).then_some(()));
     client("members promote 4").code(1).stdout("refused: ");
     let leader = until("a leader", || {
-        client("--patience 1s status").out.lines().position(|line| line.contains("\tleads\t"))
+        client("--timeout 1s status").out.lines().position(|line| line.contains("\tleads\t"))
     });
     let removed = leader + 1;
     client(&format!("members remove {removed}")).code(0);

@@ -56,7 +56,7 @@ impl Store {
     }
 
     fn client(&self, line: &str) -> Process {
-        let line = format!("client shardkv --controller {} --patience 30s {line}", self.controller.address);
+        let line = format!("client shardkv --controller {} --timeout 30s {line}", self.controller.address);
         Process::start(&self.folder, &line)
     }
 
@@ -216,7 +216,7 @@ fn impossible_requests_are_refused() {
     let other = format!("join 2={}", store.groups[0][0].address);
     store.client(&other).wait().code(1).stdout("refused: group 2 at ").stdout("this is a server of group 1");
     store.client("query 99").wait().code(1).stdout("there is no configuration 99; the latest is 1");
-    let unused = format!("--patience 500ms join 2={}", free_address());
+    let unused = format!("--timeout 500ms join 2={}", free_address());
     let line = format!("client shardkv --controller {} {unused}", store.controller.address);
     Process::start(folder.path(), &line).wait().code(1).stdout("no server of a group answers");
     store.client("query 0").wait().code(0).stdout("configuration 0");
@@ -236,7 +236,7 @@ fn a_missing_answer_is_explained() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::start(folder.path(), 1);
     let ask = |controller: &str, line: &str| {
-        let line = format!("client shardkv --controller {controller} --patience 700ms {line}");
+        let line = format!("client shardkv --controller {controller} --timeout 700ms {line}");
         Process::start(folder.path(), &line).wait()
     };
     let at = &store.controller.address;

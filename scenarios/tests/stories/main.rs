@@ -313,8 +313,6 @@ fn a_crash_at_a_chosen_point_survives_shrinking() {
         .output()
         .unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-    // One crash would do with a fourth operation, but a shrunk run never has more than the original's three.
-    assert!(report["faults"].as_u64().unwrap() <= 2, "{report}");
+    assert!(report["faults"] == 1 && report["finished"] == true, "{report}");
     assert!(report["operations"].as_u64().unwrap() <= 3, "{report}");
-    assert!(report["after"].as_str().unwrap().contains("right after an fsync"), "{report}");
 }

@@ -29,7 +29,7 @@ async fn run_list(cluster: Cluster, list: List, serves: impl Fn(u64) -> bool + '
     cluster.deadline(40 * SECOND).run(Workload::list(), call).await;
 }
 
-#[story(edition = 2, seeds = 20, from = 1, native = true, catches = ["not-atomic", "hangs"])]
+#[story(seeds = 20, from = 1, native = true, catches = ["not-atomic", "hangs"])]
 async fn compaction(stage: Stage) {
     let (list, world, is_running) = (List::default(), stage.world(), Cell::new(false));
     let (data, cluster) =
@@ -73,7 +73,7 @@ fn an_action_must_end_after_the_storm() {
         .has(2, &["the action `compact` finishes", "n2 timed out"]);
 }
 
-#[story(edition = 2, seeds = 2, native = true)]
+#[story(seeds = 2, native = true)]
 async fn an_action_may_be_slow(stage: Stage) {
     let cluster = idle_servers(&stage).action("move", async |_| {
         sleep(10 * SECOND).await;
@@ -82,8 +82,10 @@ async fn an_action_may_be_slow(stage: Stage) {
     run_list(cluster, List::default(), |_| true).await;
 }
 
-#[story(edition = 2, seeds = 4, from = 1, native = true)]
+#[story(seeds = 4, from = 1, native = true)]
 async fn a_cancelled_action_may_block_writes_until_it_is_repeated(stage: Stage) {
+    // A long watch would hide how long the recovery took.
+    stage.condition("watch", "brief");
     let (list, is_frozen) = (List::default(), Rc::new(Cell::new(false)));
     let freezes = is_frozen.clone();
     let cluster = idle_servers(&stage).action("move", async move |_| {
@@ -104,7 +106,7 @@ async fn a_cancelled_action_may_block_writes_until_it_is_repeated(stage: Stage) 
     assert!(stage.world().now() < 60 * SECOND, "the test has waited for a write first");
 }
 
-#[story(edition = 2, seeds = 6, from = 1, native = true)]
+#[story(seeds = 6, from = 1, native = true)]
 async fn a_cancelled_action_is_repeated_after_its_late_requests(stage: Stage) {
     let (world, arrives_at) = (stage.world(), Cell::new(None));
     let cluster = idle_servers(&stage).weather(Weather::lasting(5 * SECOND, 5 * SECOND));
@@ -122,7 +124,7 @@ async fn a_cancelled_action_is_repeated_after_its_late_requests(stage: Stage) {
 }
 
 /// A request for a change may be lost, or arrive late.
-#[story(edition = 2, seeds = 30, from = 1, native = true, catches = ["counts-removed", "newcomer-is-mute"])]
+#[story(seeds = 30, from = 1, native = true, catches = ["counts-removed", "newcomer-is-mute"])]
 async fn members(stage: Stage) {
     let world = stage.world();
     let node = move |server: u64| world.id(&format!("n{server}")).unwrap();
@@ -173,7 +175,7 @@ fn majorities_follow_the_members() {
 }
 
 /// A server that joins becomes the leader before the change is acknowledged.
-#[story(edition = 2, seeds = 5, from = 1, native = true)]
+#[story(seeds = 5, from = 1, native = true)]
 async fn a_newcomer_leads(stage: Stage) {
     let leader = Cell::new(None);
     let change = async move |server, change| match (change, leader.get()) {

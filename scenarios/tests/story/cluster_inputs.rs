@@ -31,7 +31,7 @@ async fn run_list(cluster: Cluster, before: impl Fn(&mut bool) -> Result<(), OpE
     cluster.deadline(20 * SECOND).run_with(Workload::list(), async |_| Ok(false), call).await;
 }
 
-#[story(edition = 2, seeds = 2, native = true, catches = ["no-leader"])]
+#[story(seeds = 2, native = true, catches = ["no-leader"])]
 async fn setup(stage: Stage) {
     let (tables, world, works) = (Rc::new(Cell::new(0)), stage.world(), stage.bug().is_none());
     let created = tables.clone();
@@ -53,7 +53,7 @@ fn a_setup_that_never_succeeds_shows_its_errors() {
 }
 
 /// The first operation of each connection fails.
-#[story(edition = 2, seeds = 2, native = true, catches = ["not-kept"])]
+#[story(seeds = 2, native = true, catches = ["not-kept"])]
 async fn sessions(stage: Stage) {
     let cluster = idle_servers(&stage);
     let cluster = if stage.bug().is_none() { cluster.keep_sessions() } else { cluster };
@@ -66,7 +66,7 @@ fn a_session_survives_errors_only_on_request() {
     detects("sessions", "not-kept", 2, &["has had no answer"]);
 }
 
-#[story(edition = 2, seeds = 2, native = true, catches = ["diverges", "mute"])]
+#[story(seeds = 2, native = true, catches = ["diverges", "mute"])]
 async fn convergence(stage: Stage) {
     let cluster = idle_servers(&stage).converges(async move |server| match stage.bug() {
         Some("mute") if server == 2 => Err("no such request".into()),
@@ -84,7 +84,7 @@ fn replicas_must_come_to_agree() {
     detects("convergence", "mute", 3, &["n2 failed: no such request"]);
 }
 
-#[story(edition = 2, seeds = 2, native = true, catches = ["undeclared", "must-finish"])]
+#[story(seeds = 2, native = true, catches = ["undeclared", "must-finish"])]
 async fn administrator(stage: Stage) {
     let endless = stage.client("admin", async {
         loop {
@@ -107,7 +107,7 @@ fn an_endless_administrator_is_no_violation() {
     detects("administrator", "must-finish", 2, &["admin has not finished"]);
 }
 
-#[story(edition = 2, seeds = 3, native = true, catches = ["small-batches"])]
+#[story(seeds = 3, native = true, catches = ["small-batches"])]
 async fn settings(stage: Stage) {
     let (size, batch) = (stage.setting("size", [3, 5]), stage.setting("batch", [100, 10, 1]));
     assert_eq!(stage.setting("size", [3, 5]), size);
@@ -161,7 +161,7 @@ impl Engine {
     }
 }
 
-#[story(edition = 2, seeds = 8, from = 1, catches = ["no-sync"])]
+#[story(seeds = 8, from = 1, catches = ["no-sync"])]
 async fn embedded(stage: Stage) {
     let syncs = stage.bug().is_none();
     let weather = Weather::lasting(3 * SECOND, 3 * SECOND).crashes().power_losses().disks().every_kind();
@@ -174,7 +174,7 @@ async fn embedded(stage: Stage) {
 }
 
 /// The nodes do not replicate, so they differ if the setup leaves a file on one.
-#[story(edition = 2, seeds = 2, from = 1, catches = ["leaves-file", "panics", "cannot-open"])]
+#[story(seeds = 2, from = 1, catches = ["leaves-file", "panics", "cannot-open"])]
 async fn embedded_replicas(stage: Stage) {
     let [leaves_file, panics, cannot_open] =
         ["leaves-file", "panics", "cannot-open"].map(|bug| stage.bug() == Some(bug));
@@ -194,6 +194,7 @@ async fn embedded_replicas(stage: Stage) {
         .deadline(5 * SECOND)
         .setup(async move |_| Ok(fs::write(if leaves_file { "data" } else { "other" }, "")?))
         .converges(async |_| Ok(fs::exists("data")?))
+        .static_state()
         .run(workload, async move |id, _| {
             assert!(!panics, "out of bounds");
             Ok(*id)

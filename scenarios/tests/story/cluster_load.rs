@@ -40,16 +40,11 @@ async fn run_map(cluster: Cluster, admit: impl Fn(u64, &KvOp) -> Result<(), OpEr
 }
 
 /// A set pause prevents spikes.
-#[story(edition = 2, from = 1, seeds = 10, native = true, catches = ["default-pause"])]
+#[story(from = 1, seeds = 10, native = true, catches = ["default-pause"])]
 async fn flood(stage: Stage) {
     let cluster = stage.cluster().nodes("n", 1, |_| std::future::pending::<()>());
     let cluster = if stage.bug().is_none() { cluster.pause(SECOND / 5) } else { cluster };
     refuse_floods(stage, cluster).await;
-}
-
-#[story(edition = 2, from = 1, seeds = 10, native = true)]
-async fn a_cluster_has_no_spikes(stage: Stage) {
-    refuse_floods(stage.clone(), idle_servers(&stage)).await;
 }
 
 /// Fails if the servers get 20 operations within 10 ms during the storm.
@@ -66,12 +61,16 @@ async fn refuse_floods(stage: Stage, cluster: Cluster) {
 }
 
 #[test]
-fn most_seeds_have_a_spike() {
-    assert!(campaign("flood", &["--bug=default-pause"])["safety_violated"].as_u64() >= Some(10));
+fn a_dense_load_has_spikes() {
+    assert!(
+        campaign("flood", &["--bug=default-pause", "--setting=conditions.load=dense"])["safety_violated"]
+            .as_u64()
+            >= Some(10)
+    );
 }
 
 /// With the bug, ten microseconds pass between the comparison and the write. The set pause leaves only contention.
-#[story(edition = 2, from = 1, seeds = 2, native = true, catches = ["not-atomic"])]
+#[story(from = 1, seeds = 2, native = true, catches = ["not-atomic"])]
 async fn race(stage: Stage) {
     let (map, is_atomic) = (RefCell::new(BTreeMap::new()), stage.bug().is_none());
     let call = async move |_, op| match op {
@@ -91,11 +90,15 @@ async fn race(stage: Stage) {
 
 #[test]
 fn contention_shows_a_short_race() {
-    assert!(campaign("race", &["--bug=not-atomic"])["safety_violated"].as_u64() >= Some(3));
+    assert!(
+        campaign("race", &["--bug=not-atomic", "--setting=conditions.load=lockstep"])["safety_violated"]
+            .as_u64()
+            >= Some(3)
+    );
 }
 
 /// Only the leader answers, so the other clients need not repeat the final reads. The first key finds that leader.
-#[story(edition = 2, from = 1, seeds = 3, native = true)]
+#[story(from = 1, seeds = 3, native = true)]
 async fn a_server_is_read_back_once(stage: Stage) {
     let (world, reads) = (stage.world(), Rc::new(RefCell::new(BTreeMap::<String, u64>::new())));
     let (counted, latest) = (reads.clone(), Cell::new(Duration::ZERO));
@@ -140,16 +143,11 @@ impl Drop for Cache {
     }
 }
 
-#[story(edition = 2, from = 1, seeds = 1)]
+#[story(from = 1, seeds = 1)]
 async fn dropped(stage: Stage) {
+    stage.condition("cancellation", "off");
     let weather = Weather::lasting(2 * SECOND, 2 * SECOND).partitions().links().with(Kind::Restarts);
-    stage
-        .cluster()
-        .strict()
-        .weather(weather)
-        .embedded("n", 1, Cache::open)
-        .run(Workload::kv(), Cache::call)
-        .await;
+    stage.cluster().weather(weather).embedded("n", 1, Cache::open).run(Workload::kv(), Cache::call).await;
 }
 
 #[test]
@@ -159,7 +157,7 @@ fn a_lone_library_is_stopped_gracefully_and_gets_no_network_faults() {
     assert_eq!(Vec::from_iter(tally["tested"]["faults"].as_object().unwrap().keys()), ["graceful stop"]);
 }
 
-#[story(edition = 2, from = 1, seeds = 3, catches = ["forgets", "fails"])]
+#[story(from = 1, seeds = 3, catches = ["forgets", "fails"])]
 async fn closed(stage: Stage) {
     let (forgets, fails) = (stage.bug() == Some("forgets"), stage.bug() == Some("fails"));
     let cluster =

@@ -44,7 +44,7 @@ async fn test(stage: &Stage, start: impl Fn(&str, &'static str) -> NodeId) {
     cluster.weather(weather).deadline(Duration::from_secs(20)).run(Workload::kv(), client).await;
 }
 
-#[story(edition = 2, seeds = 30, from = 1, native = true, catches = SABOTAGES)]
+#[story(seeds = 30, from = 1, native = true, catches = SABOTAGES)]
 async fn native_nodes(stage: Stage) {
     test(&stage, |name, sabotage| {
         let is_primary = name == "primary";
@@ -53,7 +53,7 @@ async fn native_nodes(stage: Stage) {
     .await;
 }
 
-#[story(edition = 2, seeds = 10, from = 1, catches = SABOTAGES)]
+#[story(seeds = 10, from = 1, catches = SABOTAGES)]
 async fn linked_processes(stage: Stage) {
     test(&stage, |name, sabotage| {
         let is_primary = name == "primary";
@@ -62,7 +62,7 @@ async fn linked_processes(stage: Stage) {
     .await;
 }
 
-#[story(edition = 2, seeds = 3, from = 1, catches = SABOTAGES)]
+#[story(seeds = 3, from = 1, catches = SABOTAGES)]
 async fn executables(stage: Stage) {
     let program = Program::new(guard::suspend(std::env::current_exe).unwrap());
     let program = program.args(["--exact", "cluster_sabotage::as_executable", "--ignored", "--nocapture"]);

@@ -68,7 +68,7 @@ async fn serve<Op: Clone + 'static, Reply: 'static>(
     cluster.run(workload, call).await;
 }
 
-#[story(edition = 2, seeds = 2, from = 1, native = true, catches = ["forgets-and-hangs", "other-history"])]
+#[story(seeds = 2, from = 1, native = true, catches = ["forgets-and-hangs", "other-history"])]
 async fn registers(stage: Stage) {
     use stormglass::checker::models::register::{Input, Output, Register};
     if stage.bug() == Some("other-history") {
@@ -89,7 +89,7 @@ async fn registers(stage: Stage) {
     .await;
 }
 
-#[story(edition = 3, seeds = 3, from = 1, native = true, catches = ["forgets"])]
+#[story(seeds = 3, from = 1, native = true, catches = ["forgets"])]
 async fn one_register(stage: Stage) {
     let mut register = None;
     serve(stage, Workload::kv().keys(1), move |stage, _, op| match op {
@@ -159,7 +159,7 @@ fn apply(data: &mut BTreeMap<String, String>, op: StoreOp, bug: &str) -> StoreRe
     StoreReply::Done
 }
 
-#[story(edition = 2, seeds = 20, from = 1, native = true, catches = STORE_BUGS)]
+#[story(seeds = 20, from = 1, native = true, catches = STORE_BUGS)]
 async fn store(stage: Stage) {
     use Feature::*;
     let (workload, mut data) =
@@ -185,7 +185,7 @@ fn each_operation_of_a_store_is_checked() {
     detects("store", "wrong-reply", 70, "must be `StoreReply::Value`");
 }
 
-#[story(edition = 2, seeds = 5, from = 1, native = true)]
+#[story(seeds = 5, from = 1, native = true)]
 async fn a_store_gets_only_what_it_supports(stage: Stage) {
     let mut data = BTreeMap::new();
     serve(stage, Workload::store([Feature::Delete]), move |_, _, op| {
@@ -199,7 +199,7 @@ async fn a_store_gets_only_what_it_supports(stage: Stage) {
 }
 
 /// Offsets have gaps, and a poll returns at most two messages. The later messages become visible only during the final reads.
-#[story(edition = 2, seeds = 10, from = 1, native = true, catches = ["skips", "skips-first", "sends-twice", "loses-head", "stays-behind"])]
+#[story(seeds = 10, from = 1, native = true, catches = ["skips", "skips-first", "sends-twice", "loses-head", "stays-behind"])]
 async fn logs(stage: Stage) {
     let mut logs = BTreeMap::<u64, Vec<Message>>::new();
     serve(stage, Workload::logs(), move |stage, server, op| match op {
@@ -235,7 +235,7 @@ fn logs_are_checked() {
 }
 
 /// Each transaction reads a slightly old snapshot, and aborts if it would write a key that has changed since.
-#[story(edition = 2, seeds = 10, from = 1, native = true, catches = ["claims-more", "no-conflicts", "forgets"])]
+#[story(seeds = 10, from = 1, native = true, catches = ["claims-more", "no-conflicts", "forgets"])]
 async fn transactions(stage: Stage) {
     let level =
         if stage.bug() == Some("claims-more") { Level::Serializable } else { Level::SnapshotIsolation };
@@ -274,7 +274,7 @@ fn transactions_are_checked_at_their_level() {
 }
 
 /// The replicas apply one log. Each catches up when it accepts a write, and during the final reads.
-#[story(edition = 2, seeds = 18, from = 1, native = true, catches = ["claims-more", "no-wait", "stays-behind"])]
+#[story(seeds = 18, from = 1, native = true, catches = ["claims-more", "no-wait", "stays-behind"])]
 async fn stale_replicas(stage: Stage) {
     use Consistency::*;
     let level = stage.setting(
@@ -310,7 +310,7 @@ fn a_weak_level_allows_stale_reads_and_no_more() {
 }
 
 /// An operation is the amount that it adds to a counter.
-#[story(edition = 2, seeds = 5, from = 1, native = true, catches = ["forgets", "no-check"])]
+#[story(seeds = 5, from = 1, native = true, catches = ["forgets", "no-check"])]
 async fn own_check(stage: Stage) {
     let check = |history: &[Record<u64, u64>]| {
         let least: u64 = history.iter().filter(|it| it.reply.is_some()).map(|it| it.op).sum();
@@ -336,13 +336,21 @@ fn an_own_check_gets_the_final_reads() {
 }
 
 /// Clients only write, and nothing but the replicas' states is checked.
-#[story(edition = 2, seeds = 3, from = 1, native = true, catches = ["stays-behind", "allows-loss"])]
+#[story(seeds = 3, from = 1, native = true, catches = ["stays-behind", "allows-loss"])]
 async fn only_convergence(stage: Stage) {
     let sum = std::rc::Rc::new(std::cell::Cell::new(0));
     let (stored, lags) = (sum.clone(), stage.bug() == Some("stays-behind"));
     let allowed = (stage.bug() == Some("allows-loss")).then_some(Anomaly::Lost);
-    let cluster =
-        idle_servers(&stage).converges(async move |server| Ok(stored.get() - u64::from(lags && server == 2)));
+    // A server copies the sum whenever it is connected to the first.
+    let (world, copies) = (stage.world(), std::cell::RefCell::new([0; 3]));
+    let state = async move |server: u64| {
+        let copy = &mut copies.borrow_mut()[server as usize - 1];
+        if !world.is_cut(world.id("n1").unwrap(), world.id(&format!("n{server}")).unwrap()) {
+            *copy = stored.get();
+        }
+        Ok(*copy - u64::from(lags && server == 2))
+    };
+    let cluster = idle_servers(&stage).converges(state);
     let add = async move |_, amount| {
         sum.update(|sum| sum + amount);
         Ok(())
@@ -378,7 +386,7 @@ impl Model for Sum {
     }
 }
 
-#[story(edition = 2, seeds = 3, from = 1, native = true, catches = ["many-unknown"])]
+#[story(seeds = 3, from = 1, native = true, catches = ["many-unknown"])]
 async fn budget(stage: Stage) {
     let workload = Workload::new(Sum, |draw| if draw.is_read() { 0 } else { 2 * draw.unique() });
     let (workload, mut sum) = (workload.budget(10_000), 0);
@@ -423,7 +431,7 @@ fn an_exported_history_keeps_its_verdict() {
 }
 
 /// With its bug, this store cannot delete a value that has been left alone for 100 operations.
-#[story(edition = 2, seeds = 3, from = 1, native = true, catches = ["loses-tombstones"])]
+#[story(seeds = 3, from = 1, native = true, catches = ["loses-tombstones"])]
 async fn old_keys(stage: Stage) {
     let (mut data, mut used, mut count) = (BTreeMap::new(), BTreeMap::new(), 0);
     let has_bug = stage.bug().is_some();

@@ -54,7 +54,7 @@ async fn run_list(stage: &Stage, cluster: Cluster) {
     cluster.run(Workload::list(), call).await;
 }
 
-#[story(edition = 2, seeds = 10, native = true, catches = ["appends-twice", "refuses-falsely", "never-ready"])]
+#[story(seeds = 10, native = true, catches = ["appends-twice", "refuses-falsely", "never-ready"])]
 async fn a_list(stage: Stage) {
     run_list(&stage, idle_servers(&stage).weather(crashes())).await;
 }
@@ -71,7 +71,7 @@ fn a_cluster_that_never_answers_is_explained_by_the_clients_errors() {
         .has(2, &["there was no fault", "c1: server 3 failed: no quorum yet"]);
 }
 
-#[story(edition = 2, seeds = 10, native = true, catches = ["stalls"])]
+#[story(seeds = 10, native = true, catches = ["stalls"])]
 async fn progress(stage: Stage) {
     let no_faults = Weather::lasting(6 * SECOND, 6 * SECOND);
     run_list(&stage, idle_servers(&stage).weather(no_faults).progress(2 * SECOND)).await;
@@ -82,7 +82,7 @@ fn a_connected_majority_must_make_progress() {
     run_story("progress", Some("stalls")).has(2, &["no write was acknowledged for 2 s, although n1, n2, n3"]);
 }
 
-#[story(edition = 2, seeds = 10, native = true, catches = ["forgets"])]
+#[story(seeds = 10, native = true, catches = ["forgets"])]
 async fn an_own_model(stage: Stage) {
     let workload = Workload::new(Counter, |draw| match draw.is_read() {
         true => Input::Read { key: "x".into() },
@@ -106,7 +106,7 @@ fn an_own_workload_gets_final_reads() {
     run_story("an_own_model", Some("forgets")).has(1, &["NOT LINEARIZABLE"]);
 }
 
-#[story(edition = 2, seeds = 10, native = true)]
+#[story(seeds = 10, native = true)]
 async fn a_connection_is_not_used_after_a_timeout(stage: Stage) {
     let (list, timeouts) = (RefCell::new(Vec::new()), Rc::new(RefCell::new(0)));
     let counted = timeouts.clone();
@@ -146,7 +146,7 @@ fn with_one_leader(cluster: Cluster) -> Cluster {
     cluster.weather(crashes()).leader_line("leads term").invariant(invariant)
 }
 
-#[story(edition = 2, seeds = 3, native = true, catches = ["split"])]
+#[story(seeds = 3, native = true, catches = ["split"])]
 async fn printed_by_native_nodes(stage: Stage) {
     let is_split = stage.bug().is_some();
     let cluster =
@@ -154,7 +154,7 @@ async fn printed_by_native_nodes(stage: Stage) {
     run_list(&stage, with_one_leader(cluster)).await;
 }
 
-#[story(edition = 2, seeds = 3, native = true, catches = ["split"])]
+#[story(seeds = 3, native = true, catches = ["split"])]
 async fn logged_by_native_nodes(stage: Stage) {
     let is_split = stage.bug().is_some();
     let announce: fn(u64) = |term| tracing::debug!("leads term {term}");
@@ -162,7 +162,7 @@ async fn logged_by_native_nodes(stage: Stage) {
     run_list(&stage, with_one_leader(cluster)).await;
 }
 
-#[story(edition = 2, seeds = 3, catches = ["split"])]
+#[story(seeds = 3, catches = ["split"])]
 #[expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
 async fn logged_by_linked_processes(stage: Stage) {
     let is_split = stage.bug().is_some();
@@ -175,7 +175,7 @@ async fn logged_by_linked_processes(stage: Stage) {
     run_list(&stage, with_one_leader(stage.cluster().processes("n", 3, main))).await;
 }
 
-#[story(edition = 2, seeds = 2, catches = ["split"])]
+#[story(seeds = 2, catches = ["split"])]
 async fn printed_by_executables(stage: Stage) {
     let script =
         |id| format!("echo leads term {}; exec sleep 1000", if stage.bug().is_some() { 1 } else { id });
@@ -197,7 +197,7 @@ fn an_invariant_sees_the_lines_of_every_kind_of_node() {
     }
 }
 
-#[story(edition = 2, native = true, catches = ["unmatched", "unknown-group", "no-servers"])]
+#[story(native = true, catches = ["unmatched", "unknown-group", "no-servers"])]
 #[ignore = "part of another test"]
 async fn mistakes(stage: Stage) {
     let cluster = match stage.bug() {
@@ -208,17 +208,10 @@ async fn mistakes(stage: Stage) {
     run_list(&stage, cluster.weather(crashes())).await;
 }
 
-#[story(native = true)]
-#[ignore = "part of another test"]
-async fn in_the_first_edition(stage: Stage) {
-    run_list(&stage, idle_servers(&stage)).await;
-}
-
 #[test]
 fn a_mistake_in_the_test_is_no_pass() {
     run_story("mistakes", Some("unmatched")).has(3, &["never printed"]);
     run_story("mistakes", Some("unknown-group"))
         .has(70, &["no group `trem`; its values are term, node, start"]);
     run_story("mistakes", Some("no-servers")).has(70, &["at least one server"]);
-    run_story("in_the_first_edition", None).has(70, &["needs `edition = 2`"]);
 }

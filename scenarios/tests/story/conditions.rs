@@ -1,4 +1,4 @@
-//! Tests the conditions of edition 3. Each planted bug needs one of them, and no test aims at its bug.
+//! Tests the conditions that seeds draw. Each planted bug needs one of them, and no test aims at its bug.
 #![expect(clippy::disallowed_methods, reason = "an embedded library runs on tokio")]
 
 use std::cell::{Cell, RefCell};
@@ -103,7 +103,7 @@ async fn test_store(stage: Stage, weather: Weather) {
     cluster.run(Workload::kv(), async move |_, op| store.call(&stage, op).await).await;
 }
 
-#[story(edition = 3, from = 0, seeds = 24, native = true, catches = ["timer", "skips-a-journal", "formats-once", "drops-recovered-data"])]
+#[story(from = 0, seeds = 24, native = true, catches = ["timer", "skips-a-journal", "formats-once", "drops-recovered-data"])]
 async fn store(stage: Stage) {
     test_store(stage, Weather::default()).await;
 }
@@ -139,7 +139,7 @@ fn clients_rest_after_some_restarts() {
 }
 
 /// A server that fails if it is asked to stop during a merge.
-#[story(edition = 3, from = 0, seeds = 1, native = true, catches = ["stops-in-a-merge"])]
+#[story(from = 0, seeds = 1, native = true, catches = ["stops-in-a-merge"])]
 async fn merging(stage: Stage) {
     let (is_merging, has_bug) = (Rc::new(Cell::new(false)), stage.bug().is_some());
     let of_server = is_merging.clone();
@@ -182,7 +182,7 @@ fn a_failure_names_its_conditions_and_shrinking_removes_the_others() {
     assert!(conditions.starts_with("idle periods") && !conditions.contains(';'), "{}", shrunk.text);
 }
 
-#[story(edition = 3, from = 0, seeds = 12, native = true)]
+#[story(from = 0, seeds = 12, native = true)]
 async fn chosen(stage: Stage) {
     stage.condition("cancellation", "off");
     stage.condition("start", "formed");
@@ -198,21 +198,8 @@ fn what_the_test_has_set_is_binding() {
     assert_eq!(keys(&exercised["conditions"]["cancellation"]), ["off"]);
 }
 
-#[story(edition = 2, from = 0, seeds = 1, native = true)]
-async fn frozen(stage: Stage) {
-    test_store(stage, Weather::default()).await;
-}
-
-#[test]
-fn an_earlier_edition_gets_no_condition_and_no_new_fault() {
-    let exercised = campaign("frozen", &[])["tested"]["exercised"].take();
-    let faults: Vec<_> = exercised["faults"].as_object().unwrap().keys().collect();
-    assert_eq!(faults, ["crashes", "links", "partitions", "power-losses"]);
-    assert!(exercised["conditions"].is_null(), "{exercised}");
-}
-
 /// A server that is busy while idle makes long storms too expensive.
-#[story(edition = 3, from = 0, seeds = 1, native = true)]
+#[story(from = 0, seeds = 1, native = true)]
 async fn heartbeats(stage: Stage) {
     let server =
         stage.world().node("n1", async || while timeout(MILLISECOND / 2, pending::<()>()).await.is_err() {});
@@ -227,7 +214,7 @@ fn a_server_with_fast_heartbeats_is_rarely_idle_for_long() {
 }
 
 /// With the bug, two clients must not begin the same late step within 20 ms.
-#[story(edition = 3, from = 0, seeds = 2, native = true, catches = ["collides"])]
+#[story(from = 0, seeds = 2, native = true, catches = ["collides"])]
 async fn steps(stage: Stage) {
     let (world, began) = (stage.world(), RefCell::new(BTreeMap::<u64, Vec<Duration>>::new()));
     let (server, collides) = (world.node("n1", pending::<()>), stage.bug().is_some());
@@ -249,7 +236,7 @@ fn clients_begin_their_steps_in_lockstep() {
 }
 
 /// With the bug, a receiver gives up if gaps keep opening: in each second, one of its numbered datagrams is missing.
-#[story(edition = 3, from = 0, seeds = 2, native = true, catches = ["gives-up"])]
+#[story(from = 0, seeds = 2, native = true, catches = ["gives-up"])]
 async fn datagrams(stage: Stage) {
     let (world, gives_up) = (stage.world(), stage.bug().is_some());
     let receiver = world.node("receiver", move || async move {
@@ -281,7 +268,7 @@ fn a_lossy_network_loses_messages_throughout_the_storm() {
 }
 
 /// With the bug, a put marks its key as busy across an await, and a cancelled one leaves the mark.
-#[story(edition = 3, from = 0, seeds = 4, catches = ["keeps-mark"])]
+#[story(from = 0, seeds = 4, catches = ["keeps-mark"])]
 async fn library(stage: Stage) {
     let keeps_mark = stage.bug().is_some();
     let cluster = stage.cluster().weather(Weather::lasting(3 * SECOND, 3 * SECOND).with(Kind::Stalls));
@@ -309,7 +296,7 @@ fn an_abandoned_call_of_a_library_is_cancelled() {
 }
 
 /// A connection takes a hundred times as long as a call, and so longer than the time after which one is abandoned.
-#[story(edition = 3, from = 0, seeds = 1, native = true)]
+#[story(from = 0, seeds = 1, native = true)]
 async fn slow_connections(stage: Stage) {
     stage.condition("cancellation", "on");
     let map = RefCell::new(BTreeMap::new());
@@ -336,7 +323,7 @@ fn a_server_is_not_blamed_for_the_connection_of_an_abandoned_call() {
 }
 
 /// After a disk error, the library fails all calls: indefinitely, or with `resumes` for a second.
-#[story(edition = 3, from = 0, seeds = 2)]
+#[story(from = 0, seeds = 2)]
 async fn poisoned(stage: Stage) {
     let pause = if stage.setting("resumes", [false, true]) { SECOND } else { 10_000 * SECOND };
     let cluster = stage.cluster().weather(Weather::lasting(3 * SECOND, 3 * SECOND).with(Kind::WriteErrors));
@@ -368,7 +355,7 @@ fn a_library_is_opened_again_only_if_it_does_not_resume() {
 }
 
 /// The server stops saving at a disk error, but stays up.
-#[story(edition = 3, from = 0, seeds = 4, native = true, catches = ["has-no-operator"])]
+#[story(from = 0, seeds = 4, native = true, catches = ["has-no-operator"])]
 async fn stuck(stage: Stage) {
     if stage.bug().is_some() {
         stage.without_operator();
@@ -398,7 +385,7 @@ fn the_restart_of_a_stuck_server_is_named() {
 }
 
 /// The server panics at a disk error, which is as good as exiting. It must be running again after the storm.
-#[story(edition = 3, from = 0, seeds = 24, native = true)]
+#[story(from = 0, seeds = 24, native = true)]
 async fn a_server_is_restarted_after_a_disk_error(stage: Stage) {
     let (world, saved_at) = (stage.world(), Rc::new(Cell::new(Duration::ZERO)));
     let of_server = saved_at.clone();

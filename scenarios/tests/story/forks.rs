@@ -43,7 +43,7 @@ async fn linked(stage: Stage) {
 
 /// Crashes and restarts a server with parallel tasks, large blocks and threads that end. Some seeds fail, and some need more
 /// threads than are spare.
-#[story(edition = 3, workers = 2)]
+#[story(workers = 2)]
 #[ignore = "part of other tests"]
 #[expect(clippy::disallowed_methods, reason = "the threads, files and timers of a process are simulated")]
 async fn crashing(stage: Stage) {

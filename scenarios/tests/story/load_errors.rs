@@ -77,13 +77,8 @@ async fn test(stage: Stage) {
     cluster.run(Workload::store([Feature::LargeValues, Feature::Scan]), call).await;
 }
 
-#[story(edition = 3, seeds = 1, from = 1, native = true, catches = VARIANTS)]
+#[story(seeds = 1, from = 1, native = true, catches = VARIANTS)]
 async fn binding(stage: Stage) {
-    test(stage).await;
-}
-
-#[story(edition = 2, seeds = 1, from = 1, native = true, catches = VARIANTS)]
-async fn earlier(stage: Stage) {
     test(stage).await;
 }
 
@@ -102,11 +97,8 @@ fn errors_that_outlast_the_faults_prevent_a_pass() {
 }
 
 #[test]
-fn no_sample_can_fail_an_earlier_edition() {
+fn a_sample_can_fail_a_server() {
     fuzz("binding", "fragile").has(1, &["only a sample"]);
-    for variant in ["fragile", "every-fourth"] {
-        fuzz("earlier", variant).has(0, &[]);
-    }
 }
 
 #[test]

@@ -11,7 +11,7 @@ mod cluster_workloads;
 mod clusters;
 mod commands;
 mod conditions;
-mod editions;
+mod endings;
 mod failing;
 mod failures;
 mod forks;

@@ -41,42 +41,31 @@ async fn in_own_runtime(stage: Stage) {
     stage.world().wait(stage.world().process("server", main)).await;
 }
 
-#[story(edition = 3, seeds = 10, from = 1)]
+#[story(seeds = 10, from = 1)]
 async fn one_worker(stage: Stage) {
     in_main_runtime(stage).await;
 }
 
-#[story(edition = 3, workers = 2, from = 1)]
+#[story(workers = 2, from = 1)]
 #[ignore = "another test runs it"]
 async fn two_workers(stage: Stage) {
     in_main_runtime(stage).await;
 }
 
-#[story(edition = 1, workers = 2, from = 1)]
+#[story(from = 1)]
 #[should_panic(expected = "an update is lost")]
-async fn the_setting_works_in_edition_1(stage: Stage) {
-    in_main_runtime(stage).await;
-}
-
-#[story(edition = 1, from = 1)]
-#[should_panic(expected = "an update is lost")]
-async fn the_variable_works_in_edition_1(stage: Stage) {
+async fn the_variable_needs_no_setting(stage: Stage) {
     let options = Options::new().env("TOKIO_WORKER_THREADS", "2");
     stage.world().wait(stage.world().process_with("server", options, add_twice)).await;
 }
 
-#[story(edition = 3, from = 1)]
+#[story(from = 1)]
 #[should_panic(expected = "an update is lost")]
 async fn a_runtime_with_several_workers_needs_no_setting(stage: Stage) {
     in_own_runtime(stage).await;
 }
 
-#[story(edition = 2, seeds = 10, from = 1)]
-async fn earlier_editions_leave_such_a_runtime_alone(stage: Stage) {
-    in_own_runtime(stage).await;
-}
-
-#[story(edition = 3, workers = 2, seeds = 10, from = 1)]
+#[story(workers = 2, seeds = 10, from = 1)]
 async fn a_client_gets_the_lock_that_a_crashed_server_held(stage: Stage) {
     const PAUSE: Duration = Duration::from_micros(500);
     let (world, count) = (stage.world(), Arc::new(std::sync::Mutex::new(0)));

@@ -13,7 +13,9 @@ use super::{Ran, run};
 
 const STORY: &str = "story/planner/store";
 
-/// A time after the default storm, and before the first final read.
+const STORM: Duration = Duration::from_secs(10);
+
+/// A time after the storm, and before the first final read.
 const CALM: Duration = Duration::from_millis(10_800);
 
 /// Runs a store whose servers do nothing. The clients keep its data, and lose it as the planted bug says.
@@ -27,7 +29,11 @@ async fn run_store(stage: Stage, count: usize, max_down: usize) {
         let is_paused = watched.iter().any(|it| world.is_paused(*it));
         if down > max_down || is_paused { Err(format!("{down} are down, or one is paused")) } else { Ok(()) }
     });
-    let cluster = stage.cluster().servers("n", nodes.clone()).weather(Weather::default().max_down(max_down));
+    // `CALM` assumes a storm of ten seconds, and the final reads right after it.
+    stage.condition("start", "formed");
+    stage.condition("watch", "brief");
+    let weather = Weather::lasting(STORM, STORM).links().partitions().crashes().power_losses();
+    let cluster = stage.cluster().servers("n", nodes.clone()).weather(weather.max_down(max_down));
     let (data, lag) = (RefCell::new(BTreeMap::new()), Cell::new(0));
     let (starts, was_calm) = (Cell::new(0), Cell::new(false));
     let call = async move |server, op| {
@@ -55,12 +61,12 @@ async fn run_store(stage: Stage, count: usize, max_down: usize) {
     cluster.run(Workload::kv(), call).await;
 }
 
-#[story(edition = 2, seeds = 40, native = true, catches = ["restart-after-lag", "wrong-on-disk", "stale-replica"])]
+#[story(seeds = 40, native = true, catches = ["restart-after-lag", "wrong-on-disk", "stale-replica"])]
 async fn store(stage: Stage) {
     run_store(stage, 3, 1).await;
 }
 
-#[story(edition = 2, seeds = 40, native = true)]
+#[story(seeds = 40, native = true)]
 async fn five_servers_stay_within_max_down(stage: Stage) {
     run_store(stage, 5, 3).await;
 }
@@ -79,10 +85,6 @@ fn fuzz(folder: &Path, options: &str) -> Value {
         format!("fuzz {STORY} --from 0 --seeds 20 --schedule random --exit-zero --json r.json {options}");
     command(folder, &line).has(0, &[]);
     read(&folder.join("r.json"))["stories"][0].take()
-}
-
-fn failures(tally: &Value) -> BTreeMap<&String, &Value> {
-    tally["failures"].as_object().into_iter().flatten().map(|(key, it)| (key, &it["count"])).collect()
 }
 
 #[test]
@@ -108,17 +110,8 @@ fn a_restart_after_the_final_reads_shows_what_is_wrong_on_disk() {
     assert_eq!([0, 100].map(|percent| with(percent)["safety_violated"].take()), [0, 20]);
 }
 
-#[test]
-fn the_flag_of_the_short_ending_has_no_effect() {
-    let folder = tempfile::tempdir().unwrap();
-    let [without, with] =
-        [0, 100].map(|it| fuzz(folder.path(), &format!("--bug stale-replica --strategy short-ending={it}")));
-    assert!(!failures(&with).is_empty());
-    assert_eq!(with["tested"], without["tested"]);
-}
-
 /// With the bug, the store stops while one server is paused. No planned pause lasts as long as the limit.
-#[story(edition = 2, seeds = 20, native = true, catches = ["needs-all"])]
+#[story(seeds = 20, native = true, catches = ["needs-all"])]
 async fn faults_stay_until_progress_decides(stage: Stage) {
     let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));
     let nodes = ["n1", "n2", "n3"].map(|name| world.node(name, std::future::pending::<()>));
@@ -133,7 +126,7 @@ async fn faults_stay_until_progress_decides(stage: Stage) {
 }
 
 /// The first server leads while it reaches a peer, whether or not the clients reach it.
-#[story(edition = 2, seeds = 2, native = true)]
+#[story(seeds = 2, native = true)]
 async fn a_leader_that_clients_cannot_reach_is_no_stall(stage: Stage) {
     let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));
     let nodes = ["n1", "n2", "n3"].map(|name| world.node(name, std::future::pending::<()>));
@@ -150,7 +143,7 @@ async fn a_leader_that_clients_cannot_reach_is_no_stall(stage: Stage) {
     cluster.progress(storm / 4).run(Workload::kv(), call).await;
 }
 
-#[story(edition = 3, seeds = 4, native = true)]
+#[story(seeds = 4, native = true)]
 async fn default_faults(stage: Stage) {
     let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));
     let nodes = ["n1", "n2", "n3"].map(|name| world.node(name, std::future::pending::<()>));

@@ -62,7 +62,7 @@ async fn session(topics: &mut Vec<u8>, has_bug: bool) -> std::io::Result<()> {
     }
 }
 
-#[story(edition = 3, seeds = 20, from = 0, catches = ["forgets-topics"])]
+#[story(seeds = 20, from = 0, catches = ["forgets-topics"])]
 async fn subscriber(stage: Stage) {
     let (subscribed, has_bug) = (Topics::default(), stage.bug().is_some());
     let known = subscribed.clone();

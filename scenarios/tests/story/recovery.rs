@@ -121,23 +121,23 @@ fn cluster(stage: &Stage) -> Cluster {
     stage.cluster().nodes("n", 3, move |id| Server { id, ..server.clone() }.run()).weather(storm().crashes())
 }
 
-#[story(edition = 2, seeds = 10, native = true, catches = OUTAGES)]
+#[story(seeds = 10, native = true, catches = OUTAGES)]
 async fn outages(stage: Stage) {
     cluster(&stage).run(Workload::kv(), client).await;
 }
 
-#[story(edition = 2, seeds = 1, native = true, catches = LOOK_ALIKES)]
+#[story(seeds = 1, native = true, catches = LOOK_ALIKES)]
 async fn look_alikes(stage: Stage) {
     cluster(&stage).run(Workload::kv(), client).await;
 }
 
-#[story(edition = 2, seeds = 10, native = true, catches = ["former-leader", "removed-member", "write-once-key", "spare"])]
-async fn strict(stage: Stage) {
-    cluster(&stage).strict().idle("n3").run(Workload::kv(), client).await;
+#[story(seeds = 10, native = true, catches = ["former-leader", "removed-member", "write-once-key", "spare"])]
+async fn declared(stage: Stage) {
+    cluster(&stage).partial_outages(PartialOutages::Warn).idle("n3").run(Workload::kv(), client).await;
 }
 
 /// With the planted mistake, the state of each server is read from the first.
-#[story(edition = 3, seeds = 1, from = 1, native = true, catches = ["asks-n1"])]
+#[story(seeds = 1, from = 1, native = true, catches = ["asks-n1"])]
 async fn replica_states(stage: Stage) {
     let asks_n1 = stage.bug().is_some();
     let (world, counted) = (stage.world(), RefCell::new([0, 0, 0]));
@@ -162,7 +162,7 @@ fn a_state_must_be_that_of_its_own_server() {
 }
 
 /// An embedded store. With a planted bug, its deletes fail or one call hangs after a restart.
-#[story(edition = 2, seeds = 3, from = 1, catches = ["deletes-fail", "one-call-hangs"])]
+#[story(seeds = 3, from = 1, catches = ["deletes-fail", "one-call-hangs"])]
 async fn embedded(stage: Stage) {
     let (fails, hangs) = (stage.bug() == Some("deletes-fail"), stage.bug() == Some("one-call-hangs"));
     let open = async |_| Ok(AtomicBool::new(fs::create_dir("started").await.is_err()));
@@ -181,7 +181,7 @@ async fn embedded(stage: Stage) {
         }
         other => unreachable!("{other:?}"),
     };
-    let cluster = stage.cluster().strict().weather(storm().crashes());
+    let cluster = stage.cluster().weather(storm().crashes());
     cluster.embedded("n", 1, open).run(Workload::store([Feature::Delete]), call).await;
 }
 
@@ -211,18 +211,14 @@ fn no_partial_outage_passes() {
 }
 
 #[test]
-fn look_alikes_pass_and_a_setting_rejects_the_doubtful_ones() {
+fn look_alikes_pass_and_the_doubtful_ones_need_a_declaration() {
     for variant in LOOK_ALIKES {
-        let (ran, is_doubtful) =
-            (fuzz("look_alikes", variant), ["removed-member", "write-once-key", "spare"].contains(&variant));
-        assert_eq!(ran.text.contains("to fail on this"), is_doubtful, "{}", ran.text);
-        ran.has(0, &[]);
-        if is_doubtful && variant != "spare" {
-            fuzz("strict", variant).has(3, &[]);
+        let is_doubtful = ["removed-member", "write-once-key", "spare"].contains(&variant);
+        fuzz("look_alikes", variant).has(if is_doubtful { 3 } else { 0 }, &[]);
+        if is_doubtful {
+            fuzz("declared", variant).has(0, &[]);
         }
     }
-    fuzz("strict", "former-leader").has(0, &[]);
-    fuzz("strict", "spare").has(0, &[]);
 }
 
 #[test]
@@ -235,14 +231,14 @@ fn refusals_are_counted_as_failed_and_for_their_servers() {
     }
 }
 
-#[story(edition = 2, seeds = 20, from = 1, native = true)]
+#[story(seeds = 20, from = 1, native = true)]
 async fn a_server_that_ends_at_a_disk_error_is_started_again(stage: Stage) {
     let cluster =
         cluster(&stage).weather(storm().with(Kind::WriteErrors)).partial_outages(PartialOutages::Fail);
     cluster.run(Workload::kv(), client).await;
 }
 
-#[story(edition = 2, seeds = 2, from = 1)]
+#[story(seeds = 2, from = 1)]
 #[expect(clippy::disallowed_methods, reason = "a driver that does not know the simulator")]
 async fn a_blocked_call_is_abandoned_at_its_timeout(stage: Stage) {
     let calls = Rc::new(RefCell::new(0));
@@ -258,8 +254,10 @@ async fn a_blocked_call_is_abandoned_at_its_timeout(stage: Stage) {
 }
 
 /// Each server needs 2.5 s after a restart to get the data from another one, and writes need all three.
-#[story(edition = 2, seeds = 30, from = 1, native = true)]
+#[story(seeds = 30, from = 1, native = true)]
 async fn restarts_leave_a_store_in_memory_one_copy(stage: Stage) {
+    // While the cluster forms, it has no data to lose, and all servers may restart at once.
+    stage.condition("start", "formed");
     let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));
     let nodes = ["n1", "n2", "n3"].map(|name| world.node(name, pending::<()>));
     let has_data = move |node| {

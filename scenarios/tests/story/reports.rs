@@ -35,7 +35,7 @@ async fn voter(candidate: u64) -> std::io::Result<()> {
     server.serve().await
 }
 
-#[story(edition = 2, native = true, from = 1, seeds = 1, shrink = "1s")]
+#[story(native = true, from = 1, seeds = 1, shrink = "1s")]
 #[ignore = "part of another test"]
 async fn voters_disagree(stage: Stage) {
     let voters =
@@ -64,7 +64,7 @@ fn each_reply_follows_its_request() {
     run(folder.path(), &["--ignored", "voters_disagree"]).has(FAILED, &lines);
 }
 
-#[story(edition = 2, from = 1, seeds = 1, shrink = "1ms")]
+#[story(from = 1, seeds = 1, shrink = "1ms")]
 #[ignore = "part of another test"]
 async fn reads_are_torn(stage: Stage) {
     let cluster = stage.cluster().deadline(2 * SECOND).embedded("n", 1, async |_| Ok(()));
@@ -83,7 +83,7 @@ fn a_stall_names_the_users_error_and_no_task_of_the_harness() {
     assert!(!text.contains("spawned at") && !text.contains("something outside"), "{text}");
 }
 
-#[story(edition = 2, from = 1, seeds = 1, native = true, shrink = "1ms")]
+#[story(from = 1, seeds = 1, native = true, shrink = "1ms")]
 #[ignore = "part of another test"]
 async fn logins_fail(stage: Stage) {
     let cluster = stage.cluster().deadline(2 * SECOND).nodes("n", 1, |_| std::future::pending::<()>());

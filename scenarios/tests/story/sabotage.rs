@@ -88,12 +88,12 @@ async fn restart_primary(stage: &Stage, servers: [NodeId; 2], client: NodeId) {
     stage.storm(Weather::lasting(SECOND, SECOND), &servers, &[client]).await;
 }
 
-#[story(edition = 2, seeds = 2, from = 1, catches = SABOTAGES)]
+#[story(seeds = 2, from = 1, catches = SABOTAGES)]
 async fn with_a_history(stage: Stage) {
     restart_primary(&stage, servers(&stage), recording_client(&stage)).await;
 }
 
-#[story(edition = 2, seeds = 2, from = 1, catches = SABOTAGES)]
+#[story(seeds = 2, from = 1, catches = SABOTAGES)]
 async fn with_assertions(stage: Stage) {
     restart_primary(&stage, servers(&stage), stage.world().process("client", asserting_client)).await;
 }
@@ -111,7 +111,7 @@ fn no_broken_store_passes() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-#[story(edition = 2, seeds = 3, from = 1, shrink = "1ms")]
+#[story(seeds = 3, from = 1, shrink = "1ms")]
 #[ignore = "part of another test"]
 async fn under_one_kind(stage: Stage) {
     let kind: Kind = serde_json::from_value(std::env::var("KIND").unwrap().into()).unwrap();

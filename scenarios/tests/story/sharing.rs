@@ -17,7 +17,7 @@ async fn greeter() -> std::io::Result<()> {
     }
 }
 
-#[story(edition = 2, seeds = 3, from = 1, shrink = "1ms")]
+#[story(seeds = 3, from = 1, shrink = "1ms")]
 async fn tokio_on_a_native_node_survives_restarts(stage: Stage) {
     let world = stage.world();
     let server = world.node("server", greeter);
@@ -46,7 +46,7 @@ async fn an_invariant_that_blocks_is_named(stage: Stage) {
     stage.world().wait(server).await;
 }
 
-#[story(edition = 2, seeds = 5, from = 1, shrink = "1ms")]
+#[story(seeds = 5, from = 1, shrink = "1ms")]
 async fn a_channel_wakes_the_main_function_of_another_process(stage: Stage) {
     let counter = tokio::sync::watch::Sender::new(0);
     let nodes = [1, 2].map(|turn| {

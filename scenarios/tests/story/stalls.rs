@@ -11,7 +11,7 @@ use super::cluster_workloads::SECOND;
 use super::run;
 
 /// A consumer that is stuck for one of two reasons, and a peer that later complains about it.
-#[story(edition = 3)]
+#[story]
 #[ignore = "part of other tests"]
 async fn two_causes(stage: Stage) {
     let error = stage.setting("error", ["the window is full", "the receipt is unknown"]);
@@ -41,7 +41,7 @@ fn stalls_differ_by_their_errors_and_shrinking_keeps_the_error() {
 }
 
 /// A node that warns from its start on, and one that gets stuck after a crash.
-#[story(edition = 3)]
+#[story]
 #[ignore = "part of other tests"]
 async fn harmless_warning(stage: Stage) {
     let world = stage.world();
@@ -69,7 +69,7 @@ fn a_warning_from_before_the_faults_does_not_name_a_stall() {
     run(folder.path(), &fuzz).has(2, &["consumer is stuck"]);
 }
 
-#[story(edition = 3)]
+#[story]
 #[ignore = "part of other tests"]
 async fn broken_by_forming(stage: Stage) {
     stage.condition("start", "forming");
@@ -84,7 +84,7 @@ fn the_faults_of_the_start_are_not_denied() {
         .has(2, &["no answer since the faults during the start"]);
 }
 
-#[story(edition = 3)]
+#[story]
 #[ignore = "part of other tests"]
 async fn busy(stage: Stage) {
     stage.world().process("spinner", || async {

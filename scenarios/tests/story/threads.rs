@@ -19,7 +19,7 @@ async fn has_threads() -> bool {
     sim::task::spawn(async { std::thread::current().id() }).await.unwrap() != std::thread::current().id()
 }
 
-#[story(edition = 2, seeds = 8, from = 0)]
+#[story(seeds = 8, from = 0)]
 async fn only_odd_seeds_block(stage: Stage) {
     static HAS_RUN: AtomicBool = AtomicBool::new(false);
     assert!(!HAS_RUN.swap(true, Relaxed));
@@ -54,16 +54,7 @@ fn output_appears_once_in_either_mode() {
     }
 }
 
-#[test]
-fn a_released_finding_replays_on_threads() {
-    let folder = tempfile::tempdir().unwrap();
-    let finding =
-        r#"{"format":6,"stormglass":"0.2.2","story":"story/threads/only_odd_seeds_block","seed":0}"#;
-    std::fs::write(folder.path().join("old.json"), finding).unwrap();
-    run(folder.path(), &["stormglass", "replay", "old.json"]).has(1, &["the wrong mode"]);
-}
-
-#[story(edition = 2, seeds = 2)]
+#[story(seeds = 2)]
 async fn a_node_reads_its_own_disk_with_std(stage: Stage) {
     stage.client("client", async {
         sim::fs::write("note", "hello").await.unwrap();
@@ -71,7 +62,7 @@ async fn a_node_reads_its_own_disk_with_std(stage: Stage) {
     });
 }
 
-#[story(edition = 2, seeds = 2)]
+#[story(seeds = 2)]
 async fn time_passes_for_a_node_that_spins(stage: Stage) {
     stage.client("client", async {
         let began = Instant::now();
@@ -79,7 +70,7 @@ async fn time_passes_for_a_node_that_spins(stage: Stage) {
     });
 }
 
-#[story(edition = 2, seeds = 2)]
+#[story(seeds = 2)]
 async fn a_node_waits_for_another_in_a_channel_of_std(stage: Stage) {
     let (sender, receiver) = std::sync::mpsc::channel();
     stage.client("receiver", async move { receiver.recv().unwrap() });
@@ -87,7 +78,7 @@ async fn a_node_waits_for_another_in_a_channel_of_std(stage: Stage) {
     sender.send(()).unwrap();
 }
 
-#[story(edition = 2, seeds = 2)]
+#[story(seeds = 2)]
 async fn a_node_finds_a_runtime_that_runs_its_task(stage: Stage) {
     static HAS_RUN: AtomicBool = AtomicBool::new(false);
     stage.client("client", async {
@@ -99,7 +90,7 @@ async fn a_node_finds_a_runtime_that_runs_its_task(stage: Stage) {
     });
 }
 
-#[story(edition = 2, seeds = 2)]
+#[story(seeds = 2)]
 async fn a_thread_local_that_is_restored_later_stays_private(stage: Stage) {
     thread_local!(static IS_BUSY: Cell<bool> = const { Cell::new(false) });
     stage.client("client", async {
@@ -113,13 +104,13 @@ async fn a_thread_local_that_is_restored_later_stays_private(stage: Stage) {
     assert!(!was_busy);
 }
 
-#[story(edition = 2, seeds = 2)]
+#[story(seeds = 2)]
 async fn a_run_that_reaches_the_host_is_no_trial(_: Stage) {
     sim::guard::suspend(|| ());
     assert!(has_threads().await);
 }
 
-#[story(edition = 2, seeds = 2)]
+#[story(seeds = 2)]
 async fn nodes_have_their_own_thread_locals(stage: Stage) {
     thread_local!(static NAME: Cell<&'static str> = const { Cell::new("") });
     for name in ["one", "two"] {

@@ -28,7 +28,7 @@ async fn a_crash_of_the_client_ends_the_wait(stage: Stage) {
         world.crash(client);
     }));
     stage.clients_finish(MINUTE).await;
-    assert_eq!(world.now(), 1240 * MILLI);
+    stage.claim(world.now() == 1240 * MILLI, "the wait ends at once", || format!("{:?}", world.now()));
 }
 
 #[test]

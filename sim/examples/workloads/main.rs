@@ -4,8 +4,7 @@
 //! w1: typed calls, one at a time. w1d: datagrams, one at a time. w2: heartbeats between n nodes for a number
 //! of seconds. w3: sleeping tasks. w4y: yields. w4r: yields with random scheduling. w4s: spawn and join, one
 //! at a time. w4b: spawn all, then join. w5: w2 with loss, partitions and crashes. w6: whole worlds. w6t:
-//! whole worlds, each on its own thread. p1, p2: w1d and w2 with linked processes on tokio's
-//! current-thread runtime, as in edition 1. p1m, p2m: the same on its multi-thread runtime, as in edition 2.
+//! whole worlds, each on its own thread. p1, p2: w1d and w2 with linked processes.
 //!
 //! An unknown workload ends with exit code 3.
 
@@ -22,7 +21,6 @@ use stormglass_sim::net::{Latency, LinkConfig, UdpSocket, rpc};
 use stormglass_sim::task::{spawn, yield_now};
 use stormglass_sim::time::{Instant, sleep, sleep_until};
 use stormglass_sim::{Config, NodeId, Ratio, Schedule, Seed, Sim, World, guard};
-use tokio::runtime::Builder;
 
 const MS: u64 = 1_000_000;
 const PERIOD: u64 = 10 * MS;
@@ -321,12 +319,8 @@ fn main() -> ExitCode {
         "w4b" => ("spawn", spawns(number(1, 1_000_000), true)),
         "w6" => ("sim", whole_worlds(number(1, 5000), false)),
         "w6t" => ("sim", whole_worlds(number(1, 5000), true)),
-        "p1" => ("rpc", processes::calls(Builder::new_current_thread, number(1, 10_000))),
-        "p2" => {
-            ("msg", processes::cluster(Builder::new_current_thread, number(1, 5) as usize, number(2, 10)))
-        }
-        "p1m" => ("rpc", processes::calls(Builder::new_multi_thread, number(1, 10_000))),
-        "p2m" => ("msg", processes::cluster(Builder::new_multi_thread, number(1, 5) as usize, number(2, 10))),
+        "p1" => ("rpc", processes::calls(number(1, 10_000))),
+        "p2" => ("msg", processes::cluster(number(1, 5) as usize, number(2, 10))),
         _ => return ExitCode::from(3),
     };
     let wall = start.elapsed().as_secs_f64();

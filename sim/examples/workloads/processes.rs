@@ -7,23 +7,15 @@ use std::time::Duration;
 
 use stormglass_sim::{Ratio, Seed, Sim, World, guard};
 use tokio::net::UdpSocket;
-use tokio::runtime::Builder;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{CHECK, MS, OPERATIONS, PERIOD, SEED, config, count, nanos, run_in};
 
-/// Creates the tokio runtime of a main function. Edition 1 has the current-thread runtime, and edition 2 the multi-thread one.
-type Runtime = fn() -> Builder;
-
 /// Runs a world in a fork, as processes need it. `main` gets a counter of operations. Returns the virtual time.
-fn in_fork<F: Future<Output: 'static>>(
-    runtime: Runtime,
-    main: impl FnOnce(World, Arc<AtomicU64>) -> F,
-) -> u64 {
+fn in_fork<F: Future<Output: 'static>>(main: impl FnOnce(World, Arc<AtomicU64>) -> F) -> u64 {
     let result = guard::in_fork(Duration::from_secs(60), || {
         let operations = Arc::new(AtomicU64::new(0));
-        let mut sim = Sim::with(Seed(SEED), config(Ratio::ZERO));
-        sim.main_runtime(runtime);
+        let sim = Sim::with(Seed(SEED), config(Ratio::ZERO));
         let now = run_in(sim, |world| main(world, operations.clone()));
         [operations.load(Ordering::Relaxed), CHECK.get(), now]
             .iter()
@@ -40,8 +32,8 @@ fn in_fork<F: Future<Output: 'static>>(
 }
 
 /// One request at a time, with 64 bytes, and its reply.
-pub(super) fn calls(runtime: Runtime, n: u64) -> u64 {
-    in_fork(runtime, |world, operations| async move {
+pub(super) fn calls(n: u64) -> u64 {
+    in_fork(|world, operations| async move {
         world.process("server", || async {
             let socket = UdpSocket::bind("0.0.0.0:1000").await?;
             let mut buffer = [0; 64];
@@ -96,8 +88,8 @@ async fn heartbeats(me: usize, nodes: usize, operations: Arc<AtomicU64>) -> std:
 }
 
 /// Heartbeats of 100 bytes between all nodes, every 10 ms.
-pub(super) fn cluster(runtime: Runtime, nodes: usize, seconds: u64) -> u64 {
-    in_fork(runtime, |world, operations| async move {
+pub(super) fn cluster(nodes: usize, seconds: u64) -> u64 {
+    in_fork(|world, operations| async move {
         for me in 0..nodes {
             let operations = operations.clone();
             world.process(&format!("n{me}"), move || heartbeats(me, nodes, operations.clone()));

@@ -30,8 +30,6 @@ pub struct CaughtPanic {
 
 /// The panics recorded in a run, and the settings that decide which panics are findings.
 pub(crate) struct Caught {
-    /// Whether a panic is a finding even if something catches it.
-    pub(crate) are_findings: bool,
     /// Panics whose message contains one of these strings are expected, and are ignored.
     pub(crate) supervised: Vec<&'static str>,
     pub(crate) panics: Vec<CaughtPanic>,
@@ -42,13 +40,8 @@ pub(crate) struct Caught {
 }
 
 impl Caught {
-    pub(crate) const NONE: Caught = Caught {
-        are_findings: false,
-        supervised: Vec::new(),
-        panics: Vec::new(),
-        allows_disk_errors: false,
-        excused: Vec::new(),
-    };
+    pub(crate) const NONE: Caught =
+        Caught { supervised: Vec::new(), panics: Vec::new(), allows_disk_errors: false, excused: Vec::new() };
 
     fn is_supervised(&self, message: &str) -> bool {
         self.supervised.iter().any(|text| message.contains(text))
@@ -82,9 +75,7 @@ pub(crate) fn record(note: &Note) {
             return caught.excused.truncate(MAX_PANICS);
         }
         caught.panics.push(panic);
-        if caught.are_findings {
-            context.stop.set(true);
-        }
+        context.stop.set(true);
     });
 }
 
@@ -121,8 +112,8 @@ impl WorldState {
     }
 }
 
-/// Processes the recorded panics at the end of a run. If `are_findings` is set, the first panic
-/// becomes a finding, ahead of the later panics that it may have caused. Duplicates of findings are removed.
+/// Turns the first recorded panic into a finding at the end of a run, ahead of the later panics that it may have caused.
+/// Duplicates of findings are removed.
 pub(crate) fn settle(context: &ThreadContext) {
     let is_panic = |finding: &Finding| finding.kind == FindingKind::Panic;
     let first = {
@@ -141,7 +132,7 @@ pub(crate) fn settle(context: &ThreadContext) {
                 return;
             }
         }
-        if !caught.are_findings || caught.panics.is_empty() {
+        if caught.panics.is_empty() {
             return;
         }
         // Lift the event limit: it exists to abort a running step, and no step is running now.

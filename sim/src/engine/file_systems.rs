@@ -5,21 +5,20 @@ use crate::NodeId;
 use crate::model::disk::FileSystem;
 
 pub(crate) struct FileSystems {
-    /// The model that the test has selected, or `None` to use the default.
-    chosen: Option<FileSystem>,
+    model: FileSystem,
     /// The nodes whose disks use this model: executables, linked processes and shared volumes.
     nodes: Vec<NodeId>,
 }
 
 impl FileSystems {
     pub(crate) const fn new() -> FileSystems {
-        FileSystems { chosen: None, nodes: Vec::new() }
+        FileSystems { model: FileSystem::Ext4, nodes: Vec::new() }
     }
 }
 
 impl WorldState {
     pub(crate) fn set_file_system(&mut self, model: FileSystem) {
-        self.file_systems.chosen = Some(model);
+        self.file_systems.model = model;
         std::mem::take(&mut self.file_systems.nodes).into_iter().for_each(|node| self.add_file_system(node));
     }
 
@@ -27,19 +26,8 @@ impl WorldState {
     /// changes.
     pub(crate) fn add_file_system(&mut self, node: NodeId) {
         self.file_systems.nodes.push(node);
-        let chosen = if self.rules.forces_ext4 {
-            Some(FileSystem::Ext4)
-        } else if self.rules.defaults_to_posix {
-            return;
-        } else {
-            self.file_systems.chosen
-        };
-        self.with_disk(node, |disk, _, _| {
-            disk.set_file_system(chosen.unwrap_or(FileSystem::Ext4));
-            // Unless the test has chosen a model, a failed sync does not make the disk read-only,
-            // because the test may expect a retry to succeed.
-            disk.stays_writable = chosen.is_none();
-        });
+        let model = if self.rules.forces_ext4 { FileSystem::Ext4 } else { self.file_systems.model };
+        self.with_disk(node, |disk, _, _| disk.set_file_system(model));
     }
 
     /// Returns the file system model under which a disk in this run lost unsynced changes or failed

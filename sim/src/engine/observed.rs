@@ -57,6 +57,10 @@ pub(crate) struct Observed {
     pub(crate) was_damaged: bool,
     /// Whether the node has ever opened a TCP listener, even on the loopback address.
     pub(crate) has_ever_listened: bool,
+    /// Whether the node has ever served calls at a port of its choice.
+    pub(crate) has_served_calls: bool,
+    /// Whether the test has started a task on the node.
+    pub(crate) has_task_of_test: bool,
     /// The number of TCP writes and datagrams sent to other nodes, keyed by how many times the node
     /// had been started at the time.
     pub(crate) sends: std::collections::BTreeMap<u64, u64>,

@@ -94,8 +94,6 @@ pub(crate) struct WorldState {
     pub(crate) event_waiters: super::events::Waiters,
     pub(crate) activity: Activity,
     pub(crate) caught: Caught,
-    /// Creates the tokio runtime builder for a process's async main function.
-    pub(crate) main_runtime: Option<fn() -> tokio::runtime::Builder>,
     pub(crate) workers: Workers,
     pub(crate) buggify: bool,
     /// Whether calls travel over byte streams.
@@ -162,7 +160,6 @@ impl WorldState {
             event_waiters: super::events::Waiters::NONE,
             activity: Activity::NONE,
             caught: Caught::NONE,
-            main_runtime: None,
             workers: Workers::NONE,
             buggify: false,
             rpc_over_streams: false,
@@ -206,7 +203,6 @@ impl WorldState {
         self.activity = Activity::NONE;
         self.event_waiters = super::events::Waiters::NONE;
         self.caught = Caught::NONE;
-        self.main_runtime = None;
         self.workers = Workers::NONE;
         self.events = 0;
         self.digest = mix(seed.0);

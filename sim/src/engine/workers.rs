@@ -9,17 +9,8 @@ pub(crate) const VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
 /// Returns the value of `TOKIO_WORKER_THREADS`, or `None` if it is not set or not a number. Inside a simulated process, this
 /// reads the environment of that process.
-pub fn workers_in_environment() -> Option<usize> {
+pub(crate) fn workers_in_environment() -> Option<usize> {
     std::env::var(VARIABLE).ok()?.parse().ok()
-}
-
-/// How a world treats the multi-thread runtimes of its linked processes.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct WorkerSettings {
-    /// The value of `TOKIO_WORKER_THREADS` in a process that does not set the variable itself.
-    pub count: Option<usize>,
-    /// Whether a runtime with several workers gets parallel tasks although that variable is not set.
-    pub follows_runtime: bool,
 }
 
 /// The nodes whose linked processes have started a multi-thread runtime.
@@ -31,7 +22,8 @@ pub(crate) struct UsedRuntimes {
 }
 
 pub(crate) struct Workers {
-    pub(crate) settings: WorkerSettings,
+    /// The value of `TOKIO_WORKER_THREADS` in a process that does not set the variable itself.
+    pub(crate) count: Option<usize>,
     pub(crate) used: UsedRuntimes,
     /// Why parallel tasks lack some of their preemption points.
     pub(crate) missing_points: Option<&'static str>,
@@ -39,7 +31,7 @@ pub(crate) struct Workers {
 
 impl Workers {
     pub(crate) const NONE: Workers = Workers {
-        settings: WorkerSettings { count: None, follows_runtime: false },
+        count: None,
         used: UsedRuntimes { serial: BTreeSet::new(), parallel: BTreeSet::new() },
         missing_points: None,
     };

@@ -151,7 +151,3 @@ pub fn install(hooks: Hooks) {
     HOOKS.get_or_init(|| hooks);
     SKIPPED.set(0);
 }
-
-#[doc(hidden)]
-#[deprecated(note = "it does nothing, because raw system calls are trapped on every architecture")]
-pub fn warn_of_platform() {}

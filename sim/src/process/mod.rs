@@ -47,7 +47,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use crate::engine::property::found;
-use crate::engine::{is_simulated, panics, with_world, workers};
+use crate::engine::{panics, with_world, workers};
 use crate::linux::linked;
 use crate::world::IntoExit;
 use crate::{FindingKind, NodeId, World, guard};
@@ -85,12 +85,8 @@ where
     T: Future<Output: IntoExit>,
 {
     fn run(&self) -> Result<(), String> {
-        let chosen = guard::unguarded(|| is_simulated().then(|| with_world(|world| world.main_runtime)));
-        let mut builder = chosen.flatten().unwrap_or(tokio::runtime::Builder::new_current_thread)();
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.enable_all().build().map_err(|error| format!("no tokio runtime: {error}"))?;
-        if runtime.handle().runtime_flavor() == tokio::runtime::RuntimeFlavor::CurrentThread {
-            return runtime.block_on(self()).into_exit();
-        }
         let mut main = Box::pin(self());
         runtime.block_on(async move { parker::parking(main.as_mut()).await }).into_exit()
     }
@@ -167,9 +163,8 @@ impl World {
     /// `main` is the async function under `#[tokio::main]`, or the whole `main` function. It is called again
     /// at every restart. The process ends when it returns.
     ///
-    /// In a story, an async `main` runs on tokio's multi-thread runtime with one worker, so its tasks do not overlap. To
-    /// run them in parallel, set the story's `workers` or the variable `TOKIO_WORKER_THREADS` to 2 or more. If neither is
-    /// set, edition 1 uses the current-thread runtime. A [`Sim`](crate::Sim) without a story always uses that runtime.
+    /// An async `main` runs on tokio's multi-thread runtime with one worker, so its tasks do not overlap. To run them in
+    /// parallel, set the story's `workers` or the variable `TOKIO_WORKER_THREADS` to 2 or more.
     ///
     /// ```standalone_crate
     /// use std::time::Duration;
@@ -286,7 +281,7 @@ impl World {
             std::panic::panic_any(NEEDS_FORK);
         }
         guard::trial::abandon();
-        if let Some(count) = with_world(|world| world.workers.settings.count) {
+        if let Some(count) = with_world(|world| world.workers.count) {
             options.set_default(workers::VARIABLE, count.to_string());
         }
         let command_line = options.command_line(name);

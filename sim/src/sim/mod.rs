@@ -15,7 +15,7 @@ use futures::future::LocalBoxFuture;
 
 use crate::config::Config;
 use crate::engine::candidates::Candidates;
-use crate::engine::caught::{self, Caught, CaughtPanic};
+use crate::engine::caught::{self, CaughtPanic};
 use crate::engine::executables::{EndlessLoop, Report};
 use crate::engine::executor::TaskKey;
 use crate::engine::waits::{self, Waiting};
@@ -128,15 +128,15 @@ impl Sim {
         CONTEXT.with(|context| context.has_backtraces.set(false));
     }
 
-    /// Sets whether panics that the program catches are findings. Those whose message contains one
-    /// of the `supervised` texts are ignored.
-    #[doc(hidden)]
-    pub fn watch_panics(&mut self, are_findings: bool, supervised: Vec<&'static str>) {
-        with_world(|world| world.caught = Caught { are_findings, supervised, ..Caught::NONE });
+    /// Allows the panics whose message or source location contains one of these texts, as long as the program or its
+    /// runtime catches them. Any other panic is a finding, even one in a task of tokio. The empty text allows all.
+    pub fn supervised_panics(&mut self, texts: impl IntoIterator<Item = &'static str>) {
+        let texts = Vec::from_iter(texts);
+        with_world(|world| world.caught.supervised.extend(texts));
     }
 
     /// Keeps a panic from failing the run if its node has had an injected disk error. An uncaught panic then only stops
-    /// that node. Call this after `watch_panics`.
+    /// that node.
     #[doc(hidden)]
     pub fn excuse_panics_after_disk_errors(&mut self) {
         with_world(|world| world.caught.allows_disk_errors = true);
@@ -148,23 +148,10 @@ impl Sim {
         with_world(|world| world.caught.excused.clone())
     }
 
-    /// Returns the panics that the program caught, up to a fixed limit. Excludes those that became
-    /// findings or matched a `supervised` text given to `watch_panics`.
+    /// Sets the number of tokio's workers in linked processes.
     #[doc(hidden)]
-    pub fn caught_panics(&self) -> Vec<CaughtPanic> {
-        with_world(|world| world.caught.panics.clone())
-    }
-
-    /// Sets the builder for the tokio runtime that runs a linked process's async main function.
-    #[doc(hidden)]
-    pub fn main_runtime(&mut self, builder: fn() -> tokio::runtime::Builder) {
-        with_world(|world| world.main_runtime = Some(builder));
-    }
-
-    /// Sets the number of tokio's workers in linked processes, and which runtimes get parallel tasks.
-    #[doc(hidden)]
-    pub fn set_workers(&mut self, settings: crate::engine::workers::WorkerSettings) {
-        with_world(|world| world.workers.settings = settings);
+    pub fn set_workers(&mut self, count: usize) {
+        with_world(|world| world.workers.count = Some(count));
     }
 
     /// Returns the names of the nodes that had a multi-thread runtime, but whose tasks could never overlap.
@@ -257,12 +244,6 @@ impl Sim {
     /// executables.
     pub fn limit_cpu_time(&mut self, limit: Duration) {
         with_world(|world| world.executables.time_limit = Some(limit));
-    }
-
-    /// The former name of [`limit_cpu_time`](Self::limit_cpu_time).
-    #[deprecated(since = "0.2.1", note = "renamed to `limit_cpu_time`")]
-    pub fn limit_processor_time(&mut self, limit: Duration) {
-        self.limit_cpu_time(limit);
     }
 
     /// Lets time pass in a loop that has ended an earlier run of the same seed and test. Real time finds such a loop, but

@@ -33,9 +33,8 @@ impl World {
     /// Sets the file system model for all executables and linked processes, including those added
     /// later. To set it for a single node of any kind, use [`Disk::set_file_system`].
     ///
-    /// With [`FileSystem::Ext4`], a failed directory sync makes the disk read-only until the fault
-    /// is removed or the node restarts. The default is ext4 without this rule; stories of edition 2
-    /// have the rule by default.
+    /// With the default, [`FileSystem::Ext4`], a failed directory sync makes the disk read-only until the fault is removed
+    /// or the node restarts.
     pub fn set_file_system(self, model: FileSystem) {
         with_shared_world(|world| world.set_file_system(model));
     }

@@ -133,6 +133,7 @@ impl World {
     where
         F: Future<Output: 'static> + 'static,
     {
+        with_world(|world| world.nodes[node.index()].observed.has_task_of_test = true);
         executor::spawn_on(node, future, Location::caller())
     }
 
@@ -173,18 +174,6 @@ impl World {
     /// Removes the function that [`set_crash_points`](World::set_crash_points) set.
     pub fn clear_crash_points(self) {
         crash_point::set(None);
-    }
-
-    /// See [`set_crash_points`](World::set_crash_points).
-    #[deprecated(since = "0.2.0", note = "renamed to `set_crash_points`")]
-    pub fn ambush(self, strikes: impl Fn(NodeId, CrashPoint) -> bool + 'static) {
-        self.set_crash_points(strikes);
-    }
-
-    /// See [`clear_crash_points`](World::clear_crash_points).
-    #[deprecated(since = "0.2.0", note = "renamed to `clear_crash_points`")]
-    pub fn lift_ambush(self) {
-        self.clear_crash_points();
     }
 
     /// Reports a failure of the test and ends the run.

@@ -45,6 +45,18 @@ impl World {
         with_world(|world| world.nodes[node.index()].observed.has_ever_listened)
     }
 
+    /// Returns whether a node has ever served calls at a port of its choice.
+    #[doc(hidden)]
+    pub fn has_served_calls(self, node: NodeId) -> bool {
+        with_world(|world| world.nodes[node.index()].observed.has_served_calls)
+    }
+
+    /// Returns whether [`spawn_on`](World::spawn_on) has started a task on a node.
+    #[doc(hidden)]
+    pub fn has_task_of_test(self, node: NodeId) -> bool {
+        with_world(|world| world.nodes[node.index()].observed.has_task_of_test)
+    }
+
     /// Returns whether a node has hit an injected disk fault or a full disk since it last started.
     pub fn had_disk_fault(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.had_disk_fault)

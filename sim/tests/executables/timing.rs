@@ -9,7 +9,6 @@ use std::sync::{Condvar, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
-use stormglass_sim::activity::SimulatorRules;
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::process::{Program, Timing};
 use stormglass_sim::time::ClockFault;
@@ -25,12 +24,7 @@ struct Timed {
 }
 
 fn timed(program: &Program, timing: Timing, config: Config) -> Timed {
-    timed_under(SimulatorRules::default(), program, timing, config)
-}
-
-fn timed_under(rules: SimulatorRules, program: &Program, timing: Timing, config: Config) -> Timed {
     let mut sim = Sim::with(Seed(1), config);
-    sim.set_rules(rules);
     let outcome = sim.run(|world| async move {
         world.set_timing(timing);
         assert!(world.wait(world.exec("job", program.clone())).await.is_success());
@@ -39,27 +33,11 @@ fn timed_under(rules: SimulatorRules, program: &Program, timing: Timing, config:
     Timed { millis: outcome.unwrap(), is_reported: sim.executables().throttled.contains("job") }
 }
 
-const LEGACY: SimulatorRules = SimulatorRules {
-    defaults_to_posix: true,
-    lacks_arp_timeouts: true,
-    has_fixed_tcp_buffers: true,
-    deadlines_ignore_clock_steps: true,
-    never_evicts_pages: true,
-    lacks_spurious_wakeups: true,
-    lacks_work_allowance: true,
-    stalls_servers_like_tests: true,
-    smaps_ignores_forks: true,
-    lacks_stalls_at_locks: true,
-    ..SimulatorRules::USUAL
-};
-
-/// Checks that a program runs unthrottled, except when replaying a finding in an old format.
+/// Checks that a program runs unthrottled.
 #[track_caller]
 fn assert_useful(program: &Program) {
     let now = timed(program, Timing::default(), Config::default());
     assert!(now.millis < 100 && !now.is_reported, "{now:?}");
-    let before = timed_under(LEGACY, program, Timing::default(), Config::default());
-    assert!(before.millis > 200 && before.is_reported, "{before:?}");
 }
 
 fn poll_nothing() {
@@ -201,7 +179,6 @@ fn only_searching_schedules_wake_threads_spuriously() {
     let full_waits = |config| timed(&program, Timing::default(), config).millis / 100_000;
     assert_eq!(full_waits(Config::default()), 64);
     let mut searching = Config { schedule: Schedule::Pos, ..Config::default() };
-    assert_eq!(timed_under(LEGACY, &program, Timing::default(), searching.clone()).millis / 100_000, 64);
     assert!((50..64).contains(&full_waits(searching.clone())));
     searching.overrides.calm(Overrides::SWITCHES);
     assert_eq!(full_waits(searching), 64);

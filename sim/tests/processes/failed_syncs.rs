@@ -83,13 +83,16 @@ fn a_failed_commit_makes_ext4_read_only_until_the_fault_ends() {
 }
 
 #[test]
-fn a_retry_succeeds_unless_the_test_has_chosen_ext4() {
-    for model in [None, Some(FileSystem::Posix)] {
-        with_failed_sync(model, || {
-            assert!(File::open("/")?.sync_all().is_err());
-            File::open("/")?.sync_all()
-        });
-    }
+fn a_retry_succeeds_only_under_the_posix_model() {
+    with_failed_sync(Some(FileSystem::Posix), || {
+        assert!(File::open("/")?.sync_all().is_err());
+        File::open("/")?.sync_all()
+    });
+    with_failed_sync(None, || {
+        assert!(File::open("/")?.sync_all().is_err());
+        assert_eq!(File::open("/")?.sync_all().unwrap_err().raw_os_error(), Some(libc::EROFS));
+        Ok(())
+    });
 }
 
 #[test]

@@ -32,15 +32,20 @@ fn a_process_ends_with_its_main_function_or_by_exit() {
 }
 
 #[test]
-fn a_panic_of_a_task_is_its_own_and_one_of_main_is_a_finding() {
+fn a_panic_is_a_finding_unless_it_is_caught_and_supervised() {
     let result = run(1, |world| async move {
         let node = world.process("node", || async {
-            assert!(tokio::spawn(async { panic!("of a task") }).await.unwrap_err().is_panic());
+            assert!(tokio::spawn(async { panic!("expected") }).await.unwrap_err().is_panic());
         });
         time::sleep(SECOND).await;
         assert!(!world.is_up(node));
     });
     assert!(result.is_ok(), "{result:?}");
+    let result = run(1, |world| async move {
+        world.process("node", || async { _ = tokio::spawn(async { panic!("of a task") }).await });
+        time::sleep(SECOND).await;
+    });
+    assert!(result.unwrap_err().contains("of a task"));
     let result = run(1, |world| async move {
         world.process("node", || async { panic!("of main") });
         time::sleep(SECOND).await;

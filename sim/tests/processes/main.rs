@@ -63,6 +63,7 @@ fn run_within<F: Future<Output = ()>>(
     let config = Config { max_time: Some(Duration::from_secs(3600)), ..Config::default() };
     let result = in_fork(limit, || {
         let mut sim = Sim::with(Seed(seed), config);
+        sim.supervised_panics(["expected ("]);
         let outcome = sim.run(test);
         let result = match outcome.findings.first() {
             None => format!("{}", outcome.digest),

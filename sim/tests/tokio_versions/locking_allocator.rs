@@ -5,7 +5,6 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::Mutex;
 use std::time::Duration;
 
-use stormglass_sim::activity::WorkerSettings;
 use stormglass_sim::{Seed, Sim, guard};
 
 struct Counting(Mutex<usize>);
@@ -32,8 +31,7 @@ fn the_run_ends_and_names_its_missing_points() {
     for seed in 1..=20 {
         let text = guard::in_fork(Duration::from_secs(5), || {
             let mut sim = Sim::new(Seed(seed));
-            sim.main_runtime(tokio::runtime::Builder::new_multi_thread);
-            sim.set_workers(WorkerSettings { count: Some(2), follows_runtime: false });
+            sim.set_workers(2);
             let outcome = sim.run(|world| async move {
                 let server = world.process("server", || async {
                     for _ in 0..100 {

@@ -9,24 +9,21 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use races::{MS, claim_names, commits, counter, forwarder, registry, sessions};
-use stormglass_sim::activity::WorkerSettings;
 use stormglass_sim::process::Options;
 use stormglass_sim::{Config, Seed, Sim, World, guard};
 use tokio::runtime::Builder;
 
-const TWO_WORKERS: WorkerSettings = WorkerSettings { count: Some(2), follows_runtime: false };
+const TWO_WORKERS: Option<usize> = Some(2);
 
 /// Runs a world in a fork. Returns its first finding if it has one, and its digest.
-fn run(seed: u64, config: Config, workers: WorkerSettings, test: impl AsyncFnOnce(World)) -> String {
+fn run(seed: u64, config: Config, workers: Option<usize>, test: impl AsyncFnOnce(World)) -> String {
     // What another thread has locked would stay locked in the fork.
     static ONE_TEST: Mutex<()> = Mutex::new(());
     let _alone = ONE_TEST.lock().unwrap_or_else(PoisonError::into_inner);
     let text = guard::in_fork(Duration::from_secs(60), || {
         let mut sim = Sim::with(Seed(seed), config);
         sim.without_backtraces();
-        sim.watch_panics(true, Vec::new());
-        sim.main_runtime(Builder::new_multi_thread);
-        sim.set_workers(workers);
+        if let Some(count) = workers { sim.set_workers(count); }
         let outcome = sim.run(|world| test(world));
         assert_eq!(sim.missing_points(), None);
         let verdict = outcome.findings.first().map_or("holds".to_owned(), ToString::to_string);
@@ -36,7 +33,7 @@ fn run(seed: u64, config: Config, workers: WorkerSettings, test: impl AsyncFnOnc
 }
 
 /// Returns the first of these many seeds that shows a race. No seed may fail in another way.
-fn first_race(seeds: u64, workers: WorkerSettings, test: impl AsyncFn(World) + Copy) -> Option<u64> {
+fn first_race(seeds: u64, workers: Option<usize>, test: impl AsyncFn(World) + Copy) -> Option<u64> {
     (1..=seeds).find(|seed| {
         let result = run(*seed, Config::default(), workers, test);
         assert!(result.starts_with("holds") || result.contains("RACE"), "seed {seed}: {result}");
@@ -125,14 +122,11 @@ fn only_the_settings_and_the_variable_turn_the_points_on() {
                 .await;
         }
     };
-    let unset = WorkerSettings::default();
-    let follows = WorkerSettings { follows_runtime: true, ..unset };
-    assert_eq!(first_race(20, follows, alone(counter::<false>)), None);
-    assert_eq!(first_race(20, unset, own_runtime(None)), None);
-    assert_eq!(first_race(20, WorkerSettings { count: Some(1), ..follows }, own_runtime(None)), None);
+    assert_eq!(first_race(20, None, alone(counter::<false>)), None);
+    assert_eq!(first_race(20, Some(1), own_runtime(None)), None);
     assert_eq!(first_race(20, TWO_WORKERS, own_runtime(Some("1"))), None);
-    assert!(first_race(20, unset, own_runtime(Some("2"))).is_some());
-    assert!(first_race(20, follows, own_runtime(None)).is_some());
+    assert!(first_race(20, None, own_runtime(Some("2"))).is_some());
+    assert!(first_race(20, None, own_runtime(None)).is_some());
 }
 
 #[test]

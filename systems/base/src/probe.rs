@@ -93,10 +93,6 @@ pub struct Violation {
     pub detail: String,
 }
 
-/// A violated property.
-#[deprecated(since = "0.2.0", note = "renamed to `Violation`")]
-pub type Broken = Violation;
-
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.clause, self.detail)
@@ -174,12 +170,6 @@ impl<G: Ghost> Probe<G> {
         Probe(None)
     }
 
-    /// Makes a probe that records and checks nothing.
-    #[deprecated(since = "0.2.0", note = "renamed to `disabled`")]
-    pub fn blind() -> Self {
-        Self::disabled()
-    }
-
     /// Keeps the clients' operations out of the trace and the counts of the run, because a cluster test records them.
     pub fn hide_operations(&self) {
         self.0.iter().for_each(|shared| shared.hides_operations.set(true));
@@ -238,12 +228,6 @@ impl<G: Ghost> Probe<G> {
     /// Returns the first violation and its time.
     pub fn violation(&self) -> Option<(Duration, Violation)> {
         self.0.as_ref().and_then(|shared| shared.state.borrow().violation.clone())
-    }
-
-    /// Returns the first violation and its time.
-    #[deprecated(since = "0.2.0", note = "renamed to `violation`")]
-    pub fn broken(&self) -> Option<(Duration, Violation)> {
-        self.violation()
     }
 
     /// Returns all operations recorded so far, in the order of their calls.

@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-#[expect(deprecated, reason = "names of version 0.1.0 stay available")]
-pub use stormglass_base::rsm::message::{By, Once};
 pub use stormglass_base::rsm::message::{Open, Reply, WriteId, WriteStatus};
 pub use stormglass_base::versioned::{Rejection, Version, Versioned};
 

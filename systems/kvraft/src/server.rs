@@ -111,10 +111,6 @@ pub struct StoreMachine {
     active: Instant,
 }
 
-/// The state machine of a server.
-#[deprecated(since = "0.2.0", note = "renamed to `StoreMachine`")]
-pub type Machine = StoreMachine;
-
 impl StoreMachine {
     /// Creates the empty store of a server that starts.
     pub fn new(server: ServerId, Config { bugs, probe, .. }: Config) -> Self {

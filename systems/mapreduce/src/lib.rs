@@ -52,16 +52,3 @@ mod slashes;
 pub mod spec;
 pub mod store;
 pub mod worker;
-
-/// The coordinator and the store.
-#[deprecated(since = "0.2.0", note = "renamed to `coordinator`")]
-pub mod server {
-    pub use crate::coordinator::*;
-    pub use crate::store;
-}
-
-/// The worker.
-#[deprecated(since = "0.2.0", note = "renamed to `worker`")]
-pub mod client {
-    pub use crate::worker::*;
-}

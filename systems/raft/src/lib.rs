@@ -45,16 +45,3 @@ pub mod protocol;
 pub mod server;
 pub mod spec;
 pub mod storage;
-
-/// Former place of the client of the replicated list.
-#[deprecated(since = "0.2.0", note = "moved to `crate::list::client`")]
-pub mod client {
-    pub use crate::list::client::{AppendError, Clerk, Config, Unanswered};
-}
-
-/// Former place of the replicated list.
-#[deprecated(since = "0.2.0", note = "moved to `crate::list::server` and `list::message`")]
-pub mod service {
-    pub use crate::list::message::{Append, Read};
-    pub use crate::list::server::{ListMachine as LogService, config, serve};
-}

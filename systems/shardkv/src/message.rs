@@ -283,42 +283,6 @@ pub struct Query {
     pub num: Option<Num>,
 }
 
-/// The identity of a clerk's request.
-#[deprecated(since = "0.2.0", note = "renamed to `RequestId`")]
-pub type Stamp = RequestId;
-
-/// A group's answer to a [`Get`].
-#[deprecated(since = "0.2.0", note = "renamed to `GetReply`")]
-pub type Read = GetReply;
-
-/// A group's answer to a [`Write`].
-#[deprecated(since = "0.2.0", note = "renamed to `WriteReply`")]
-pub type Written = WriteReply;
-
-/// The last request of a clerk to a shard.
-#[deprecated(since = "0.2.0", note = "renamed to `LastRequest`")]
-pub type Heard = LastRequest;
-
-/// How much of a shard its new group has received.
-#[deprecated(since = "0.2.0", note = "renamed to `Received`")]
-pub type Taken = Received;
-
-/// The result of a step that moves a shard.
-#[deprecated(since = "0.2.0", note = "renamed to `StepResult`")]
-pub type Moved<T> = StepResult<T>;
-
-/// A change of the configuration.
-#[deprecated(since = "0.2.0", note = "renamed to `ConfigChange`")]
-pub type Rule = ConfigChange;
-
-/// Requests a change of the configuration.
-#[deprecated(since = "0.2.0", note = "renamed to `ChangeConfig`")]
-pub type Decree = ChangeConfig;
-
-/// The reason why the configuration was not changed.
-#[deprecated(since = "0.2.0", note = "renamed to `InvalidChange`")]
-pub type Complaint = InvalidChange;
-
 // A type alias of a unit struct could not be used as a value.
 #[doc(hidden)]
 pub use self::Identify as Who;

@@ -45,6 +45,5 @@ mod vmft;
 mod zookeeper;
 
 #[cfg(feature = "all")]
-mod old_names;
 #[cfg(feature = "stormglass-kvonce")]
 mod real;

@@ -1,4 +1,4 @@
-//! `cargo xtask api`: public items of all releases must stay.
+//! `cargo xtask api`: what the API reference of a release shows must stay.
 
 mod crates;
 mod items;
@@ -35,18 +35,16 @@ impl Api {
         if let Some(folder) = &self.from {
             return extend_lists(folder);
         }
-        describe(!self.release).run()?;
+        describe().run()?;
         if self.release { extend_lists(&descriptions()) } else { compare() }
     }
 }
 
-/// Returns the step in which rustdoc checks the documentation and describes the crates as JSON. A former name may be a
-/// hidden item. The crates of stories have no public documentation, and are left out.
-pub(crate) fn describe(with_hidden: bool) -> Step {
-    let hidden = if with_hidden { " --document-hidden-items" } else { "" };
+/// Returns the step in which rustdoc checks the documentation and describes the crates as JSON.  The crates of stories have no public documentation, and are left out.
+pub(crate) fn describe() -> Step {
     let packages = "--workspace --exclude stormglass-stories-* --no-default-features --features stormglass-systems/all,stormglass/labs";
     Step::new(format!("doc --quiet --no-deps --lib {packages}"))
-        .with("RUSTDOCFLAGS", format!("-D warnings -Z unstable-options --output-format json{hidden}"))
+        .with("RUSTDOCFLAGS", "-D warnings -Z unstable-options --output-format json")
         .with("RUSTDOC", root().join(RUSTDOC).display().to_string())
 }
 
@@ -65,7 +63,7 @@ pub(crate) fn compare() -> Result<(), String> {
     }
     Err(format!(
         "{}\n\n{} released public items are missing or take another number of arguments.\n\
-         Keep the old name as an alias: #[deprecated(since = \"…\", note = \"renamed to `New`\")]",
+         Restore them. If users gain from the break, add its step to the changelog and remove them from xtask/api/.",
         missing.join("\n"),
         missing.len()
     ))
@@ -97,7 +95,15 @@ fn released(package: &str) -> Result<BTreeSet<String>, String> {
 }
 
 fn public_items(crates: &Crates, package: &str) -> Result<BTreeSet<String>, String> {
-    items::of(crates, &package.replace('-', "_"))
+    let mut items = items::of(crates, &package.replace('-', "_"))?;
+    items.retain(|item| is_stable(item));
+    Ok(items)
+}
+
+/// Returns whether an item lies outside of the inner modules of a built-in system, such as `raft::protocol`.
+fn is_stable(item: &str) -> bool {
+    let module = item.strip_prefix("stormglass_systems::").and_then(|path| path.split("::").nth(1));
+    !matches!(module, Some("protocol" | "spec" | "bugs"))
 }
 
 #[cfg(test)]
@@ -138,6 +144,13 @@ mod tests {
         pub trait Speak { fn speak(&self); }
         pub mod inner { pub use super::*; pub const SIZE: u8 = 1; }
     ";
+
+    #[test]
+    fn only_the_inner_modules_of_systems_are_unstable() {
+        let paths =
+            ["systems::raft::spec::Ghost", "systems::raft::server", "systems::bugs::Bugs", "sim::net::spec"];
+        assert_eq!(paths.map(|path| is_stable(&format!("stormglass_{path}"))), [false, true, true, true]);
+    }
 
     #[test]
     fn what_users_can_name_is_listed_once() {

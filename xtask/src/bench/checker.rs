@@ -19,7 +19,7 @@ pub(super) struct Checker {
     runs: u32,
     /// Another checker to run in turn with this one: a program that takes a model and files, and prints a line with
     /// RESULT, cpu_ms, rss_mb and verdict
-    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    #[arg(long, value_name = "NAME=PATH")]
     against: Vec<Peer>,
     /// Prints the rows as JSON
     #[arg(long)]

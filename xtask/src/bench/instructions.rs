@@ -12,7 +12,7 @@ use crate::page;
 #[derive(clap::Args)]
 pub(super) struct Instructions {
     /// Another program to compare with, on the same workloads
-    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    #[arg(long, value_name = "NAME=PATH")]
     against: Vec<Peer>,
     /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
     #[arg(long, value_name = "MACHINE")]
@@ -22,16 +22,14 @@ pub(super) struct Instructions {
 /// A workload: its title, its name here and in other programs, and its two sizes.
 type Workload = (&'static str, [&'static str; 2], [&'static [&'static str]; 2]);
 
-const WORKLOADS: [Workload; 9] = [
+const WORKLOADS: [Workload; 7] = [
     ("a call and its reply", ["w1"; 2], [&["2000"], &["4000"]]),
     ("a call with datagrams", ["w1d"; 2], [&["2000"], &["4000"]]),
     ("a message, 5 nodes", ["w2"; 2], [&["5", "3"], &["5", "6"]]),
     ("a timer", ["w3"; 2], [&["1000", "2"], &["1000", "4"]]),
     ("a world with 5 nodes and 50 messages", ["w6"; 2], [&["50"], &["100"]]),
-    ("a call, linked, edition 2", ["p1m", "w1"], [&["2000"], &["4000"]]),
-    ("a message, linked, edition 2", ["p2m", "w2"], [&["5", "3"], &["5", "6"]]),
-    ("a call, linked, edition 1", ["p1", "w1"], [&["2000"], &["4000"]]),
-    ("a message, linked, edition 1", ["p2", "w2"], [&["5", "3"], &["5", "6"]]),
+    ("a call, linked", ["p1", "w1"], [&["2000"], &["4000"]]),
+    ("a message, linked", ["p2", "w2"], [&["5", "3"], &["5", "6"]]),
 ];
 
 impl Instructions {

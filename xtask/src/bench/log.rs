@@ -15,7 +15,7 @@ pub(super) struct Log {
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
     seconds: u32,
     /// The same servers on another simulator. The program takes the virtual seconds and prints a RESULT line
-    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    #[arg(long, value_name = "NAME=PATH")]
     against: Vec<Peer>,
 }
 

@@ -28,7 +28,6 @@ pub(crate) struct Bench {
 enum What {
     Sim(sim::Sim),
     Instructions(instructions::Instructions),
-    #[command(alias = "judge")]
     Checker(checker::Checker),
     Growth(growth::Growth),
     Log(log::Log),

@@ -17,7 +17,7 @@ pub(super) struct Sim {
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Another program to run in turn with ours. It takes a workload's name and numbers and prints a RESULT line
-    #[arg(long, alias = "beside", value_name = "NAME=PATH")]
+    #[arg(long, value_name = "NAME=PATH")]
     against: Vec<Peer>,
 }
 
@@ -29,7 +29,7 @@ struct Workload {
     theirs: &'static [&'static str],
 }
 
-const WORKLOADS: [Workload; 16] = [
+const WORKLOADS: [Workload; 14] = [
     workload("W1 calls", ["w1"; 2], &["1000000"], &["200000"]),
     workload("W1 datagrams", ["w1d"; 2], &["1000000"], &["200000"]),
     workload("W2 5 nodes", ["w2"; 2], &["5", "3000"], &["5", "600"]),
@@ -42,10 +42,8 @@ const WORKLOADS: [Workload; 16] = [
     workload("W5 faults", ["w5"; 2], &["5", "3000"], &["5", "600"]),
     workload("W6 worlds", ["w6"; 2], &["50000"], &["5000"]),
     workload("W6 worlds, threads", ["w6t"; 2], &["5000"], &["5000"]),
-    workload("W1, linked, edition 2", ["p1m", "w1"], &["40000"], &["40000"]),
-    workload("W2, linked, edition 2", ["p2m", "w2"], &["5", "60"], &["5", "60"]),
-    workload("W1, linked, edition 1", ["p1", "w1"], &["40000"], &["40000"]),
-    workload("W2, linked, edition 1", ["p2", "w2"], &["5", "60"], &["5", "60"]),
+    workload("W1, linked", ["p1", "w1"], &["40000"], &["40000"]),
+    workload("W2, linked", ["p2", "w2"], &["5", "60"], &["5", "60"]),
 ];
 
 const fn workload(

@@ -59,7 +59,6 @@ enum Part {
     /// Formatting and clippy
     Lint,
     /// The API documentation has no warnings, and every released item is in it
-    #[value(alias = "docs")]
     Api,
     /// The packages, and the lock files of the separate workspaces
     Packages,
@@ -121,7 +120,7 @@ impl Ci {
                 self.build(format!("clippy {packages} --all-targets -- -D warnings")).run()
             }
             (Part::Api, _) if scope.has("stormglass") => {
-                self.build_of(api::describe(true)).run()?;
+                self.build_of(api::describe()).run()?;
                 timed("compare with the released items", api::compare)
             }
             (Part::Packages, _) if scope.packages.is_none() => {

@@ -103,8 +103,7 @@ fn with_tests(workspace: &Workspace) -> String {
 }
 
 fn lacks_unit_tests(package: &&Package) -> bool {
-    // The only test of `stormglass-test` is an integration test.
-    !package.has_tests() || package.name == "stormglass-test"
+    !package.has_tests()
 }
 
 fn all_except<'a>(packages: impl IntoIterator<Item = &'a Package>) -> String {

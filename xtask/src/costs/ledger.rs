@@ -32,9 +32,8 @@ struct LedgerStory {
     seeds: u32,
 }
 
-const STORIES: [LedgerStory; 6] = [
-    LedgerStory { name: "paxos/three_default", c_source: None, seeds: 40 },
-    LedgerStory { name: "paxos/three_latest", c_source: None, seeds: 48 },
+const STORIES: [LedgerStory; 5] = [
+    LedgerStory { name: "paxos/three_default", c_source: None, seeds: 48 },
     LedgerStory { name: "files/linked", c_source: None, seeds: 16 },
     LedgerStory { name: "files/embedded", c_source: None, seeds: 16 },
     LedgerStory { name: "raft", c_source: Some("src/kv.c"), seeds: 16 },

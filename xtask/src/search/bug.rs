@@ -25,15 +25,12 @@ pub(super) enum Protocol {
     Chain,
 }
 
-/// The faults and the edition of a bug's story.
+/// The faults of a bug's story.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Faults {
-    /// All that the servers tolerate, before edition 3.
+    /// All that the servers tolerate.
     Listed,
-    /// The defaults before edition 3.
     Default,
-    /// The defaults of edition 3.
-    Latest,
 }
 
 pub(super) struct Bug {
@@ -115,7 +112,7 @@ impl Bug {
         fs::create_dir_all(folder).map_err(failed)?;
         let Some(server) = self.server() else {
             let story = format!("{:?}/{}", self.protocol, if self.members == 3 { "three" } else { "five" });
-            let story = story + ["", "_default", "_latest"][faults as usize];
+            let story = story + ["", "_default"][faults as usize];
             let bug = (self.set != Set::Controls).then(|| format!("--bug={}", self.id));
             return Ok([story.to_lowercase()].into_iter().chain(bug).collect());
         };
@@ -139,8 +136,7 @@ impl Bug {
             let after = rest.split_once(']').map_or(rest, |(_, after)| after);
             story = [before, after].concat().replace("max-down =", "# max-down =");
         }
-        let edition = if faults == Faults::Latest { "edition = 3\n" } else { "" };
-        fs::write(folder.join("story.toml"), [edition, &story].concat())?;
+        fs::write(folder.join("story.toml"), story)?;
         let mut files = Vec::new();
         for source in fs::read_dir(server.folder.join("src"))? {
             let source = source?;

@@ -50,9 +50,6 @@ pub(crate) struct Search {
     /// Use the default kinds of faults and `max-down`, instead of all that the servers tolerate
     #[arg(long)]
     default_faults: bool,
-    /// Compare the defaults of edition 3 with those of the earlier editions
-    #[arg(long, conflicts_with_all = ["default_faults", "write"])]
-    editions: bool,
     /// A text from which the seeds are derived
     #[arg(long, value_name = "TEXT", default_value = "search")]
     from: String,
@@ -164,8 +161,8 @@ impl Search {
         let find =
             |path: &PathBuf| fs::canonicalize(path).map_err(|error| format!("{}: {error}", path.display()));
         let program = &self.program.clone().map_or_else(program::search, Ok)?;
-        let plain = (self.baseline_program.is_none() && !self.editions).then_some(PLAIN_MIX);
-        let faults = if self.default_faults || self.editions { Faults::Default } else { Faults::Listed };
+        let plain = self.baseline_program.is_none().then_some(PLAIN_MIX);
+        let faults = if self.default_faults { Faults::Default } else { Faults::Listed };
         Ok([
             Configuration {
                 name: "baseline",
@@ -177,7 +174,7 @@ impl Search {
                 name: "candidate",
                 program: find(program)?,
                 strategy: self.candidate.as_deref(),
-                faults: if self.editions { Faults::Latest } else { faults },
+                faults,
             },
         ])
     }

@@ -101,7 +101,7 @@ fn imports(tree: &Tree, source: &str) -> Imports {
             continue;
         }
         let text = file.text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
-        let text = ungrouped(&code(&without_deprecated(text)));
+        let text = ungrouped(&code(text));
         let names = words(&text, "crate").filter(|at| text[*at..].starts_with("crate::"));
         let names = names.flat_map(|at| heads(&text, at + "crate::".len()));
         let named = names.map(|name| exports.get(name).cloned().unwrap_or_else(|| whole(name)));
@@ -109,19 +109,6 @@ fn imports(tree: &Tree, source: &str) -> Imports {
         imports.entry(module.clone()).or_default().extend(others);
     }
     imports
-}
-
-/// Leaves out the deprecated items at the top level of a file. They may re-export what has moved to a module above: no
-/// code here depends on it.
-fn without_deprecated(text: &str) -> String {
-    let mut is_deprecated = false;
-    let is_kept = |line: &&str| {
-        is_deprecated |= line.starts_with("#[deprecated");
-        let is_kept = !is_deprecated;
-        is_deprecated &= *line != "}" && (line.starts_with(' ') || !line.ends_with(';'));
-        is_kept
-    };
-    text.lines().filter(is_kept).collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the items that `lib.rs` re-exports, each with its module.
@@ -164,9 +151,5 @@ mod tests {
         let circle = ("sim/src/c.rs", "fn f() { crate::a::g() }");
         assert_eq!(caught(no_import_cycles, &[lib, a, b, circle]), ["sim/src:0"]);
         assert_eq!(caught(no_import_cycles, &[("checker/src/c.rs", circle.1), lib, a, b]), [""; 0]);
-        let moved = "#[deprecated(note = \"moved\")]\npub mod old {\n    pub use crate::a::g;\n}\n";
-        assert_eq!(caught(no_import_cycles, &[lib, a, b, ("sim/src/c.rs", moved)]), [""; 0]);
-        let after = format!("{moved}fn f() {{ crate::a::g() }}");
-        assert_eq!(caught(no_import_cycles, &[lib, a, b, ("sim/src/c.rs", &after)]), ["sim/src:0"]);
     }
 }

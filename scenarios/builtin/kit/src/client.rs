@@ -27,7 +27,7 @@ pub fn print_result(text: &str, code: u8) -> CommandResult {
 #[group(skip)]
 pub struct Timeout {
     /// Timeout for each operation
-    #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "10s", value_parser = duration)]
+    #[arg(long = "timeout", value_name = "TIME", default_value = "10s", value_parser = duration)]
     pub patience: Duration,
 }
 

@@ -34,6 +34,7 @@ pub struct System {
     pub command: Option<Program>,
     /// Lays out what `stormglass cluster NAME` starts.
     pub cluster: Option<Deploy>,
+    cluster_tests: &'static [&'static str],
     /// The failure for which it is best known, or the problem that it solves.
     pub known_failure: Option<KnownFailure>,
     stories: fn() -> Vec<Story>,
@@ -72,6 +73,7 @@ impl System {
             client: None,
             command: None,
             cluster: None,
+            cluster_tests: &[],
             known_failure: None,
             stories,
         }
@@ -130,6 +132,12 @@ impl System {
         self
     }
 
+    /// Names the stories that are cluster tests. Only they wait for their clients after their function has returned.
+    pub fn cluster_tests(mut self, names: &'static [&'static str]) -> System {
+        self.cluster_tests = names;
+        self
+    }
+
     /// Names the failure for which the system is best known, and the planted bug that shows it.
     pub fn known_failure(mut self, text: &'static str, bug: &'static str) -> System {
         self.known_failure = Some(KnownFailure { text, bug });
@@ -138,7 +146,12 @@ impl System {
 
     /// Returns its stories, without the bugs that [`stories`] adds.
     pub fn stories(&self) -> Vec<Story> {
-        let mut stories: Vec<_> = (self.stories)().into_iter().map(Story::built_in).collect();
+        // The other stories await what they check themselves, and many leave a client blocked on purpose.
+        let with_ending = |story: Story| {
+            if self.cluster_tests.contains(&story.name()) { story } else { story.ends_at_return() }
+        };
+        let mut stories: Vec<_> =
+            (self.stories)().into_iter().map(Story::built_in).map(with_ending).collect();
         // The main story is the swarm, or else the first that does more than count costs.
         let rank =
             |name: &str| [!name.ends_with("/swarm"), !name.contains("/swarm"), name.ends_with("costs")];

@@ -83,7 +83,10 @@ impl<I: Copy + Send + Sync + 'static> Suite<'_, I> {
     ) -> Story {
         let name = format!("{}/lab_{name}", self.system).leak();
         let implementation = self.implementation;
-        Story::new(name, claim, move |stage| run(stage, implementation)).requires_fair_schedule().built_in()
+        Story::new(name, claim, move |stage| run(stage, implementation))
+            .requires_fair_schedule()
+            .ends_at_return()
+            .built_in()
     }
 }
 

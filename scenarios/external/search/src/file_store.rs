@@ -12,7 +12,6 @@ use tokio::sync::Mutex;
 
 pub(crate) fn stories() -> [Story; 2] {
     [Story::new("files/embedded", super::CLAIM, embedded), Story::new("files/linked", super::CLAIM, linked)]
-        .map(|story| story.edition(2))
 }
 
 /// Keeps each key in a file of its own.

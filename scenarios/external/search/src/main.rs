@@ -35,18 +35,11 @@ fn main() -> ExitCode {
         Story::new("chain/five_default", CLAIM, |stage| on_chain(stage, 5, Weather::default())),
     ];
     let stories = [of_paxos.map(with_bugs::<paxos::bugs::Bug>), of_chain.map(with_bugs::<chain::bugs::Bug>)];
-    let stories = stories.concat();
-    // Each story with the default faults also exists in edition 3, under a name that ends with `_latest`.
-    let in_latest_edition = |story: &Story| {
-        let name = format!("{}_latest", story.name().strip_suffix("_default")?);
-        Some(story.clone().named(name.leak()).edition(3))
-    };
-    let latest = stories.iter().filter_map(in_latest_edition).collect();
-    stormglass_frontends::cli([stories, latest, file_store::stories().into()].concat())
+    stormglass_frontends::cli([stories.concat(), file_store::stories().into()].concat())
 }
 
 fn with_bugs<B: Known>(story: Story) -> Story {
-    story.edition(2).may_plant(B::ALL.iter().map(|bug| bug.name()))
+    story.may_plant(B::ALL.iter().map(|bug| bug.name()))
 }
 
 fn planted<B: Known>(stage: &Stage) -> Bugs<B> {

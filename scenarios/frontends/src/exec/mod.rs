@@ -18,9 +18,9 @@ use owo_colors::OwoColorize;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, ReportOptions, RunRequest, RunResult,
-    Workers, command_line, date, duration, failure_details, failure_headline, input_file, output_file,
-    parse_first_seed, parse_seed, print_line, print_note, printable, remark_lines, shell_word, span,
-    write_output, write_private,
+    Workers, command_line, date, duration, duration_or_zero, failure_details, failure_headline, input_file,
+    output_file, parse_first_seed, parse_seed, print_line, print_note, printable, remark_lines, shell_word,
+    span, write_output, write_private,
 };
 use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
@@ -109,10 +109,6 @@ pub(crate) struct Exec {
     /// The program and its arguments. `go test` and `cargo test` first build on the host
     #[arg(value_name = "PROGRAM", required = true, trailing_var_arg = true)]
     command: Vec<String>,
-}
-
-fn duration_or_zero(text: &str) -> Result<Duration, String> {
-    if matches!(text, "0" | "0s" | "0ms") { Ok(Duration::ZERO) } else { duration(text) }
 }
 
 fn variable(text: &str) -> Result<Variable, String> {

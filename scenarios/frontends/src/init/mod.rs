@@ -160,8 +160,7 @@ impl Application {
             format!("[[client]]\nname = \"{name}\"\nrun = {run}")
         };
         format!(
-            r#"edition = 3
-application = {}  # Your own servers. Most seeds strike only what they depend on.
+            r#"application = {}  # Your own servers. Most seeds strike only what they depend on.
 deadline = "5m"  # The audit waits four minutes of virtual time for missing work.
 
 {}

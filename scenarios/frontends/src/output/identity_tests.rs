@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use stormglass_harness::internal::{FailureSignature, SignaturePair, Symptoms};
+use stormglass_harness::internal::{FailureSignature, Symptoms};
 use stormglass_sim::process::{Exit, Stream};
 
 use super::symptoms::SymptomReader;
@@ -34,7 +34,6 @@ struct Capture {
     bug: String,
     /// Whether this is the run with other values and moved lines.
     is_variant: bool,
-    released_ids: BTreeSet<String>,
     symptoms: Symptoms,
     exit: Exit,
 }
@@ -48,18 +47,17 @@ impl Capture {
             suite: suite.to_owned(),
             bug: fields[0].to_owned(),
             is_variant: fields[1] != "0",
-            released_ids: fields[3..].iter().map(|id| id.to_string()).collect(),
             symptoms: read(output).finish(exit),
             exit,
         }
     }
 
-    fn identities(&self) -> Vec<SignaturePair> {
+    fn identities(&self) -> Vec<FailureSignature> {
         self.symptoms.clone().identities("app", self.exit)
     }
 
     fn ids(&self) -> BTreeSet<String> {
-        self.identities().iter().map(|it| it.identity.id()).collect()
+        self.identities().iter().map(|it| it.id()).collect()
     }
 }
 
@@ -77,7 +75,7 @@ fn read(output: &str) -> SymptomReader {
 
 fn keys(output: &str) -> Vec<String> {
     let exit = Exit::Code(1);
-    read(output).finish(exit).identities("app", exit).iter().map(|it| it.identity.key()).collect()
+    read(output).finish(exit).identities("app", exit).iter().map(|it| it.key()).collect()
 }
 
 fn captures() -> Vec<Capture> {
@@ -91,7 +89,7 @@ fn captures() -> Vec<Capture> {
     all
 }
 
-/// `keys.txt` has each key, and says whether version 0.2.1 had the same id, another one or none.
+/// `keys.txt` has each key. Users commit their hashes, so they must not change.
 #[test]
 fn each_bug_has_the_listed_keys_whatever_its_values_and_lines() {
     let expected = fs::read_to_string(format!("{FOLDER}/keys.txt")).unwrap();
@@ -100,13 +98,8 @@ fn each_bug_has_the_listed_keys_whatever_its_values_and_lines() {
         let mut table = String::new();
         for capture in captures.iter().filter(|it| it.is_variant == is_variant) {
             table += &format!("{} {}\n", capture.suite, capture.bug);
-            for SignaturePair { identity, former } in capture.identities() {
-                let change = match former {
-                    Some(_) => "finer",
-                    None if capture.released_ids.contains(&identity.id()) => "same",
-                    None => "new",
-                };
-                table += &format!("  {change:5} {}\n", identity.key());
+            for identity in capture.identities() {
+                table += &format!("  {}\n", identity.key());
             }
         }
         let difference = table.lines().zip(expected.lines()).find(|(found, listed)| found != listed);
@@ -128,25 +121,6 @@ fn different_bugs_have_different_ids() {
         BTreeSet::from_iter(merged.iter().map(String::as_str)),
         INDISTINGUISHABLE.iter().chain(&SAME_CAUSE).copied().collect()
     );
-}
-
-#[test]
-fn former_ids_are_those_of_the_released_command() {
-    let of_suite = serde_json::from_str::<FailureSignature>(r#"{"kind":"test","role":"app","name":"shop"}"#)
-        .unwrap()
-        .id();
-    for capture in captures() {
-        let name = format!("{} {}", capture.suite, capture.bug);
-        let mut ids =
-            BTreeSet::from_iter(capture.identities().into_iter().filter_map(|it| Some(it.former?.id())));
-        ids.extend(capture.ids().intersection(&capture.released_ids).cloned());
-        // In this format, version 0.2.1 counted the suite around a failed test as a second failure.
-        if capture.suite == "node-spec" && capture.bug != "import" {
-            ids.insert(of_suite.clone());
-        }
-        assert!(!ids.is_empty(), "{name}");
-        assert_eq!(ids, capture.released_ids, "{name}");
-    }
 }
 
 #[test]
@@ -204,6 +178,5 @@ fn native_frames_after_an_error_do_not_identify_it() {
         assert_eq!(keys(&format!("TypeError: no\n{stack}")), ["exit 1: app: TypeError: no"]);
         let origin = read(&format!("the log is torn\n{stack}")).finish(Exit::Code(1)).origin;
         assert_eq!(origin.message.unwrap(), "the log is torn");
-        assert!(origin.superseded.unwrap().message.unwrap().starts_with("/lib/db.so"));
     }
 }

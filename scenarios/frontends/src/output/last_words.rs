@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use stormglass_harness::internal::{ErrorOrigin, LogLevel, LogLine};
+use stormglass_harness::internal::{LogLevel, LogLine, Symptoms};
 
 use super::errors::{is_exit_notice, names_obstacle};
 use super::native_stacks::is_part_of_stack;
@@ -50,16 +50,16 @@ impl LastWords {
     }
 
     /// Adds the reason for an exit at `now` to its origin, unless that has a telling message.
-    pub(super) fn explain(&self, origin: &mut ErrorOrigin, now: Duration) {
+    pub(super) fn explain(&self, symptoms: &mut Symptoms, now: Duration) {
+        let origin = &mut symptoms.origin;
         if origin.message.is_none() {
             origin.last_line = self.reason(now);
         }
         let has_reason = origin.message.iter().chain(&origin.last_line).any(|line| !announces_exit(line));
         if let Some(error) = self.error(now)
             && !has_reason
-            && origin.superseded.is_none()
+            && !symptoms.ignores_last_error
         {
-            origin.superseded = Some(Box::new(origin.clone()));
             origin.message = Some(error);
         }
     }

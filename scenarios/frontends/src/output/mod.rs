@@ -8,11 +8,11 @@ pub(crate) mod failing_stack;
 mod identity_tests;
 mod last_words;
 mod native_stacks;
-mod released;
 mod requests;
 mod runners;
 pub(crate) mod sanitizers;
 mod symptoms;
+mod test_names;
 mod text;
 
 use std::cell::{Cell, RefCell};
@@ -104,7 +104,7 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(Proce
         let mut symptoms = reader.take().finish(exit);
         // With the codes in between, a shell reports the signal that has killed its child.
         if matches!(exit, Exit::Code(1..=128 | 160..)) && symptoms.origin.frames.is_empty() {
-            last_words.borrow().explain(&mut symptoms.origin, world.now());
+            last_words.borrow().explain(&mut symptoms, world.now());
         }
         last_words.take();
         observer(ProcessEnd { symptoms, ..ProcessEnd::new(exit, tail.take().into_text()) })

@@ -14,9 +14,9 @@ use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
 use super::errors::Errors;
 use super::errors::uncaught::is_programming_error;
 use super::native_stacks::is_part_of_stack;
-use super::released::ReleasedReader;
 use super::requests::FailedRequest;
 use super::runners::Runners;
+use super::test_names::TestNames;
 use crate::stack::top_functions;
 
 const SIGABRT: i32 = 6;
@@ -36,11 +36,11 @@ static LEVEL: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(b"level\"
 pub(super) struct SymptomReader {
     errors: Errors,
     failed_request: FailedRequest,
-    /// The errors without what has misled version 0.2.2: a request's exception that the program has survived, and
+    /// The errors without those that mislead: a request's exception that the program has survived, and
     /// native stack traces. It is `None` until the program prints either.
     telling_errors: Option<Errors>,
     runners: Runners,
-    released: ReleasedReader,
+    test_names: TestNames,
     crash: Option<Crash>,
 }
 
@@ -95,32 +95,30 @@ impl SymptomReader {
         self.errors.read(stream, &line);
         self.telling_errors.iter_mut().for_each(|errors| errors.read(stream, &line));
         self.runners.read(stream, &line);
-        self.released.read(stream, &line);
+        self.test_names.read(&line);
     }
 
     pub(super) fn finish(mut self, exit: Exit) -> Symptoms {
-        let mut origin = self.origin(exit);
+        let first_guess = self.origin(exit);
         // A poisoned lock shows that the earlier panic did harm after all.
         let is_unrelated = |errors: &Errors| !errors.latest().is_some_and(|it| it.contains("PoisonError"));
         if let Some(telling) = self.telling_errors.take().filter(is_unrelated) {
             self.errors = telling;
-            let own = self.origin(exit);
-            origin = ErrorOrigin { superseded: (origin != own).then(|| Box::new(origin)), ..own };
         }
-        let tests = self.released.tests().to_vec();
-        let assertions = self.released.assertions();
+        let origin = self.origin(exit);
+        let tests = self.test_names.names().to_vec();
+        let assertions = self.test_names.assertions();
         let message = origin.message.as_deref().unwrap_or_default();
         let is_assertion =
             message.contains("Assertion") || message.to_lowercase().contains("assertion failed");
         Symptoms {
             is_defect: self.is_deliberate(exit)
                 && (is_assertion || self.errors.is_panic() || is_programming_error(&origin)),
+            ignores_last_error: origin != first_guess,
             origin,
             further_origins: self.reasons(exit).skip(1).collect(),
-            former_origin: self.is_deliberate(exit).then(|| self.released.origin(self.stack(exit))),
             report: self.runners.finish(&tests, &assertions),
             tests,
-            assertions,
         }
     }
 

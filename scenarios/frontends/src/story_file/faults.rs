@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 use stormglass_harness::Weather;
 use stormglass_harness::internal::cluster::MemberChange;
-use stormglass_harness::weather::{DEFAULT_KINDS, DEFAULT_STORM, DURABLE_KINDS, Kind, Strike, Target};
+use stormglass_harness::weather::{DEFAULT_STORM, DURABLE_KINDS, Kind, Strike, Target};
 use stormglass_sim::World;
 use toml::Spanned;
 
@@ -55,12 +55,8 @@ enum Named {
 }
 
 impl Storm {
-    pub(super) fn new(
-        file: &File,
-        nodes: &[Member],
-        clients: &[Member],
-    ) -> Result<Option<Storm>, StoryFileError> {
-        let Some(faults) = &file.faults else { return Ok(None) };
+    pub(super) fn new(file: &File, nodes: &[Member], clients: &[Member]) -> Result<Storm, StoryFileError> {
+        let faults = &file.faults;
         let mut positions = Vec::from_iter(0..nodes.len());
         for (given, are_targets) in [(&faults.nodes, true), (&faults.exempt, false)] {
             let Some(given) = given else { continue };
@@ -97,9 +93,7 @@ impl Storm {
             sequence: Vec::new(),
             has_operator: faults.operator.unwrap_or(true),
             may_stretch: faults.storm.is_none(),
-            may_begin_early: file.edition.draws_conditions
-                && faults.after.is_none()
-                && faults.sequence.is_none(),
+            may_begin_early: faults.after.is_none() && faults.sequence.is_none(),
         };
         let removals = storm.except.iter().copied().fold(Weather::default(), Weather::without);
         storm.kinds.retain(|kind| !removals.rules_out_default(*kind));
@@ -125,7 +119,7 @@ impl Storm {
             let end = storm.sequence.iter().map(|fault| fault.at + fault.lasts).max();
             storm.lasts = end.ok_or_else(|| StoryFileError::at(steps, "the `sequence` is empty"))?;
         }
-        Ok(Some(storm))
+        Ok(storm)
     }
 
     /// Rejects a sequence that targets `printer` before any fault has waited for a log line.
@@ -220,14 +214,11 @@ struct FaultCandidates<'a> {
 }
 
 impl FaultCandidates<'_> {
-    /// Returns the default kinds of the story's edition, and those that its nodes have declared.
+    /// Returns the default kinds, and those that its nodes have declared.
     fn default_kinds(&self, file: &File) -> Vec<Kind> {
         use Kind::{Commands, Failovers, Links, Membership, Upgrades};
-        let mut kinds = [&DEFAULT_KINDS[..], &[Membership]].concat();
-        if file.edition.has_all_faults {
-            kinds = [&DURABLE_KINDS[..], &[Commands, Membership, Failovers, Upgrades]].concat();
-            kinds.retain(|kind| *kind != Links || !checks_progress(file));
-        }
+        let mut kinds = [&DURABLE_KINDS[..], &[Commands, Membership, Failovers, Upgrades]].concat();
+        kinds.retain(|kind| *kind != Links || !checks_progress(file));
         kinds.retain(|kind| self.supports(*kind).is_ok());
         kinds
     }

@@ -22,11 +22,7 @@ pub(super) struct Replicas {
 }
 
 impl Replicas {
-    pub(super) fn new(
-        file: &File,
-        nodes: &[Member],
-        storm: Option<&Storm>,
-    ) -> Result<Replicas, StoryFileError> {
+    pub(super) fn new(file: &File, nodes: &[Member], storm: &Storm) -> Result<Replicas, StoryFileError> {
         let groups = nodes.iter().map(|node| node.host.group.clone()).collect();
         let are_ruled_out = file.replicas.as_ref().is_some_and(Vec::is_empty);
         let (mut replicas, mut listed) =
@@ -43,7 +39,7 @@ impl Replicas {
             listed.extend(members);
         }
         if file.replicas.is_none() {
-            replicas.guess(nodes, storm.is_some_and(|it| it.minority_stays_down.is_some()));
+            replicas.guess(nodes, storm.minority_stays_down.is_some());
         }
         for table in file.node.iter().filter(|table| table.count.is_none()) {
             let own = nodes.iter().position(|node| node.host.group == *table.name.get_ref());

@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use stormglass_harness::cluster::Feature;
+use stormglass_harness::internal::duration_or_zero;
 use stormglass_harness::internal::workloads::values::Values;
-use stormglass_harness::internal::{Edition, duration};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
 use toml::Spanned;
@@ -31,9 +31,9 @@ pub(super) type Words = Spanned<Vec<String>>;
 pub(super) struct File {
     /// The version of the file format.
     format: Option<u32>,
-    /// The edition of the load, faults and checks. New stories should use 3.
-    #[serde(default, deserialize_with = "edition")]
-    pub(super) edition: Edition,
+    /// Ignored. Released examples have this key, and so do the story files in bundles.
+    #[serde(rename = "edition")]
+    _ignored: Option<serde::de::IgnoredAny>,
     /// The virtual time for each phase in which the story waits.
     pub(super) deadline: Option<Time>,
     /// The maximum CPU time for one run.
@@ -85,8 +85,9 @@ pub(super) struct File {
     /// The programs that use and check the servers.
     #[serde(default)]
     pub(super) client: Vec<Group>,
-    /// The faults to inject. Before edition 3, there are none without this table.
-    pub(super) faults: Option<Faults>,
+    /// The faults to inject. Without this table, they are the default ones.
+    #[serde(default)]
+    pub(super) faults: Faults,
     /// The conditions that every seed gets instead of drawing them, such as `cancellation = "off"`.
     #[serde(default)]
     pub(super) conditions: BTreeMap<String, Spanned<toml::Value>>,
@@ -97,10 +98,6 @@ pub(super) struct File {
     pub(super) workload: Option<Spanned<WorkloadTable>>,
     /// The options of `stormglass check`, `progress`, `strict` and `partial-outages`.
     pub(super) check: Option<Spanned<BTreeMap<String, Spanned<toml::Value>>>>,
-}
-
-fn edition<'de, D: Deserializer<'de>>(from: D) -> Result<Edition, D::Error> {
-    Edition::of_story_file(u32::deserialize(from)?).map_err(D::Error::custom)
 }
 
 /// Nodes or clients that run the same program.
@@ -260,7 +257,7 @@ pub(super) struct Faults {
     pub(super) minority_stays_down: Option<Spanned<Time>>,
     /// The names of the files whose changes trigger no fault, with `*` for any text; `*.pid` and `*.lock` by default.
     pub(super) spared_files: Option<Spanned<Vec<String>>>,
-    /// Whether a simulated operator restarts a server that exits or stays stuck after a disk error, in edition 3.
+    /// Whether a simulated operator restarts a server that exits or stays stuck after a disk error.
     pub(super) operator: Option<bool>,
 }
 
@@ -280,7 +277,6 @@ pub(super) struct Step {
     /// The nodes or clients on the other side of a partition, or whose messages are delayed.
     pub(super) from: Option<Spanned<Vec<String>>>,
     /// Whether a partition blocks only the messages that `nodes` send.
-    #[serde(alias = "one_way")]
     pub(super) one_way: Option<Spanned<bool>>,
     /// The details of the fault, such as how slow a node is, as `shrink --sequence` prints them.
     pub(super) variant: Option<Spanned<String>>,
@@ -387,13 +383,7 @@ impl<'de> Deserialize<'de> for Time {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Time, D::Error> {
         let text =
             String::deserialize(from).map_err(|_| D::Error::custom("expected a time, such as \"10s\""))?;
-        if ["0", "0s", "0ms"].contains(&text.replace(' ', "").as_str()) {
-            return Ok(Time(Duration::ZERO));
-        }
-        // Also accept "1m30s" and "10 seconds". Convert to lower case first, because `humantime`
-        // would read "1M" as one month.
-        let spelled_out = |error| humantime::parse_duration(text.to_lowercase().trim()).or(Err(error));
-        match duration(&text).or_else(spelled_out).map_err(D::Error::custom)? {
+        match duration_or_zero(&text).map_err(D::Error::custom)? {
             time if time > Time::MAX => Err(D::Error::custom(format!("'{text}' is more than a year"))),
             time => Ok(Time(time)),
         }
@@ -427,10 +417,7 @@ pub(super) fn parse_for(name: &str, bytes: &[u8], reading: Reading<'_>) -> Resul
         .map_err(|mistake| mistake.message(name, bytes))?;
     let file = File::deserialize(toml::Deserializer::from(document)).map_err(located)?;
     match file.format {
-        None | Some(FORMAT) => {
-            let has_default_faults = file.edition.has_all_faults;
-            Ok(File { drawn, faults: file.faults.or(has_default_faults.then(Faults::default)), ..file })
-        }
+        None | Some(FORMAT) => Ok(File { drawn, ..file }),
         Some(format) => Err(format!("{name}: format {format}, this version reads format {FORMAT}")),
     }
 }

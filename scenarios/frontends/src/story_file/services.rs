@@ -15,7 +15,7 @@ use crate::base::{DependsOn, Selection, Services};
 use crate::containers::{self, Images};
 
 /// The story of a Compose file alone. Services without a healthcheck get some time to start.
-const DEFAULT_STORY: &str = "edition = 1\n[faults]\nafter = '5s'";
+const DEFAULT_STORY: &str = "[faults]\nafter = '5s'";
 
 /// The subnet that Docker gives to its first network, and the address of the world itself.
 const SUBNET: Ipv4Addr = Ipv4Addr::new(172, 18, 0, 0);
@@ -41,7 +41,7 @@ pub(super) fn parse(name: &str, text: &[u8], folder: &Path, sizes: &Sizes) -> Re
     if is_compose && bases.any(|base| templates::names_in(base).next().is_some()) {
         // Drop the fixed delay before the storm: a system with test templates reports when it is
         // ready by sending `antithesis_setup`.
-        file.faults.iter_mut().for_each(|faults| faults.after = None);
+        file.faults.after = None;
     }
     match complete(&mut file, services, &mut images) {
         Ok(()) => Ok(file),

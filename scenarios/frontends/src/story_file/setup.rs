@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_check::{CheckSpec, CheckTable, Spelling};
 use stormglass_harness::cluster::PartialOutages;
 use stormglass_harness::internal::cluster::{AdviceSyntax, CompiledInvariant, DEADLINE, Strictness};
-use stormglass_harness::internal::{Edition, SeedCondition, date, duration, recording};
+use stormglass_harness::internal::{SeedCondition, date, duration, recording};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
 use stormglass_sim::inputs;
@@ -39,7 +39,6 @@ pub(super) struct Setup {
     /// The path of the file, as it was given.
     pub(super) name: String,
     pub(super) text: Vec<u8>,
-    pub(super) edition: Edition,
     pub(super) nodes: Vec<Member>,
     pub(super) clients: Vec<Member>,
     pub(super) replicas: Replicas,
@@ -48,7 +47,7 @@ pub(super) struct Setup {
     /// Whether a program may ask for a period without faults.
     pub(super) may_stop_faults: bool,
     pub(super) templates: Templates,
-    pub(super) storm: Option<Storm>,
+    pub(super) storm: Storm,
     /// The conditions that every seed gets.
     pub(super) conditions: Vec<SeedCondition>,
     pub(super) deadline: Duration,
@@ -114,7 +113,7 @@ impl Setup {
         let (mut nodes, clients) = (members("node", &file.node)?, members("client", &file.client)?);
         let storm = Storm::new(file, &nodes, &clients)?;
         let progress = file.check.as_ref().and_then(|table| table.get_ref().get(PROGRESS));
-        if nodes.is_empty() || storm.as_ref().is_some_and(|storm| storm.kinds.contains(&Kind::Links)) {
+        if nodes.is_empty() || storm.kinds.contains(&Kind::Links) {
             forbid(
                 progress,
                 "`progress` needs nodes, and `kinds` without `links`, which may lose any message",
@@ -124,7 +123,6 @@ impl Setup {
         Ok(Setup {
             name: name.to_owned(),
             text: text.to_vec(),
-            edition: file.edition,
             conditions: conditions(file)?,
             invariants: file.invariant.iter().map(invariants::parse).collect::<Result<_, _>>()?,
             weights: Weights::new(file, check.as_ref())?,
@@ -142,7 +140,7 @@ impl Setup {
             timing: file.timing.switches(),
             is_strict: file.strict,
             templates: Templates::new(file, &mut nodes, &clients)?,
-            replicas: Replicas::new(file, &nodes, storm.as_ref())?,
+            replicas: Replicas::new(file, &nodes, &storm)?,
             application: file.application.as_ref().map_or(Ok(Vec::new()), |it| positions_of(it, &nodes))?,
             may_stop_faults: nodes
                 .iter()
@@ -186,9 +184,6 @@ fn parsed(
 }
 
 fn conditions(file: &File) -> Result<Vec<SeedCondition>, StoryFileError> {
-    if !file.edition.draws_conditions {
-        forbid(file.conditions.values().next(), "[conditions] needs `edition = 3`")?;
-    }
     let condition = |(name, given): (&String, &Spanned<toml::Value>)| {
         SeedCondition::named(name, &text_of(given.get_ref())).map_err(|why| StoryFileError::at(given, why))
     };
@@ -204,7 +199,7 @@ pub(super) const STORY_KEYS: [&str; 3] = [PROGRESS, PARTIAL_OUTAGES, STRICT];
 
 pub(super) fn strictness(file: &File) -> Result<Strictness, StoryFileError> {
     let given = file.check.as_ref().and_then(|table| table.get_ref().get(STRICT));
-    let is_strict = given.map_or(Ok(file.edition.has_strict_defaults), |given| {
+    let is_strict = given.map_or(Ok(true), |given| {
         text_of(given.get_ref()).parse().map_err(|_| StoryFileError::at(given, "`strict` is true or false"))
     })?;
     Ok(Strictness { is_strict, partial_outages: partial_outages(file)?, syntax: AdviceSyntax::Toml })

@@ -66,12 +66,10 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
                 let why = "a string here is a URL or a text of the log; write a command as a list: [\"program\", \"argument\"]";
                 return Err(StoryFileError::at(value, why));
             }
-            ("count" | "processors" | "rate" | "max-down" | "seeds-per-start" | "edition", _) => {
-                unquote(value, text)
-            }
+            ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
             ("strict" | "job" | "idle" | "static-state" | "workload", _) => unquote(value, text),
             ("spares" | "max-actions" | "keep-data" | "start-after-join", _) => unquote(value, text),
-            ("memory", _) => normalize_size(value)?,
+            ("memory", _) => require_unit(value)?,
             ("application" | "per" | "workarounds" | "endless" | "try-others", _) => string_to_list(value),
             ("kind", _) => hyphenate_kind(value),
             ("kinds" | "except", DeValue::Array(kinds)) => kinds.iter_mut().for_each(hyphenate_kind),
@@ -109,17 +107,14 @@ fn hyphenate_kind(value: &mut Value<'_>) {
     }
 }
 
-/// Accepts sizes as Compose writes them, such as `512m` and `2GB`.
-fn normalize_size(value: &mut Value<'_>) -> Result<(), StoryFileError> {
-    let DeValue::String(size) = value.get_mut() else { return Ok(()) };
-    if size.parse::<u64>().is_ok_and(|bytes| bytes < 1 << 20) {
-        return Err(StoryFileError::at(value, "`memory` needs a unit, as in \"512M\""));
+/// Refuses a small size without a unit, which is meant as megabytes rather than bytes.
+fn require_unit(value: &Value<'_>) -> Result<(), StoryFileError> {
+    match value.get_ref() {
+        DeValue::String(size) if size.parse::<u64>().is_ok_and(|bytes| bytes < 1 << 20) => {
+            Err(StoryFileError::at(value, "`memory` needs a unit, as in \"512M\""))
+        }
+        _ => Ok(()),
     }
-    let short = size.to_uppercase().trim_end_matches(['I', 'B']).to_owned();
-    if stormglass_harness::internal::bytes(&short).is_ok() {
-        *size = short.into();
-    }
-    Ok(())
 }
 
 /// Describes a Unicode character that resembles a space or a quote, if the invalid TOML line at

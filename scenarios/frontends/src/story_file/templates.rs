@@ -105,7 +105,7 @@ impl Templates {
         Ok(Templates {
             selected: holders.into_iter().map(read).collect::<Result<_, _>>()?,
             are_skipped: false,
-            has_explicit_targets: file.faults.iter().any(|it| it.nodes.is_some() || it.sequence.is_some()),
+            has_explicit_targets: file.faults.nodes.is_some() || file.faults.sequence.is_some(),
         })
     }
 }

@@ -38,9 +38,9 @@ fn commands_are_awaited() {
     let Some(ran) = run(&once("commands", keys), SERVER) else { return };
     ran.code(0).stdout("action move: 1 ok, 0 failed, 0 unknown");
     let endless = |keys| once("commands", &format!("commands.move = 'sleep 999'\n{keys}"));
-    run(&endless(""), SERVER).unwrap().code(0).stdout("`endless = [\"move\"]`");
-    run(&endless("endless = 'move'\n[check]\nstrict = true"), SERVER).unwrap().code(0);
-    run(&endless("[check]\nstrict = true"), SERVER).unwrap().code(2).stdout("`move` of db1 has not finished");
+    run(&endless("[check]\nstrict = false"), SERVER).unwrap().code(0).stdout("`endless = [\"move\"]`");
+    run(&endless("endless = 'move'"), SERVER).unwrap().code(0);
+    run(&endless(""), SERVER).unwrap().code(2).stdout("`move` of db1 has not finished");
     let folder = story(&once("commands", "commands.move = 'false'"), SERVER).unwrap();
     call(folder.path(), "fuzz s.toml --from 1 --seeds 2").code(3).stdout("the action `move` never succeeded");
     let admin =
@@ -54,7 +54,7 @@ fn commands_are_awaited() {
 fn a_half_done_command_is_completed() {
     let half_done = |last_step: &str, server: &str| {
         let toml = format!(
-            "edition = 3\n{NODES}state = ['sh', '-c', 'echo files; ls']
+            "{NODES}state = ['sh', '-c', 'echo files; ls']
             commands.move = ['sh', '-c', ': >open; sleep 2; {last_step}']\n[faults]\nsequence = [
             {{ at = '1s', kind = 'commands', nodes = ['db1'] }}, {{ at = '2s', kind = 'crashes', nodes = ['db1'], for = '1s' }}]"
         );
@@ -72,7 +72,7 @@ fn a_half_done_command_is_completed() {
 /// `db1` differs since its restart, which is a bug. `repair` would hide that, but it was due while `db1` was down.
 fn only_a_command_that_has_begun_is_half_done() {
     let toml = format!(
-        "edition = 3\n{NODES}state = ['sh', '-c', 'echo files; ls stale || true']\nstatic-state = true
+        "{NODES}state = ['sh', '-c', 'echo files; ls stale || true']\nstatic-state = true
         commands.repair = 'rm -f stale'\n[faults]\nsequence = [
         {{ at = '1s', kind = 'crashes', nodes = ['db1'], for = '2s' }}, {{ at = '2s', kind = 'commands', nodes = ['db1'] }}]"
     );
@@ -85,13 +85,13 @@ fn only_a_command_that_has_begun_is_half_done() {
 fn a_command_is_half_done_although_another_server_took_it() {
     let keys = "state = ['sh', '-c', 'echo files; ls open || true']\nstatic-state = true\ntry-others = 'move'
         commands.move = ['sh', '-c', 'if [ {name} = db1 ] && [ ! -e open ]; then : >open; false; else rm -f open; fi']";
-    let Some(ran) = run(&format!("edition = 3\n{}", once("commands", keys)), SERVER) else { return };
+    let Some(ran) = run(&once("commands", keys), SERVER) else { return };
     ran.code(0).stdout("agreed only after the failed action `move` was repeated");
 }
 
 /// `move` fails at first. Its repetition makes the replicas agree, but deletes all values, which the reads must notice.
 fn a_completed_command_must_keep_the_data() {
-    let toml = "edition = 3\ndeadline = '10s'\n[[node]]\nname = 'db'\ncount = 2\nrun = 'sleep 9999'
+    let toml = "deadline = '10s'\n[[node]]\nname = 'db'\ncount = 2\nrun = 'sleep 9999'
         state = ['sh', '-c', 'echo files; ls open || true']\nstatic-state = true
         commands.move = ['sh', '-c', 'if [ -e open ]; then rm open *.value; else : >open; false; fi']
         [[client]]\nname = 'c'\non = 'db1'\nadapter = 'sh c.sh'\n[workload]\nsteady = true\n[check]\nmodel = 'kv'

@@ -121,7 +121,7 @@ fn the_story_waits_for_the_setup() {
     // Without `ready`, a script that mentions `antithesis_setup` but never sends it still passes.
     // If the mention is in a comment, the run does not even wait for the message.
     run(&toml, &never).unwrap().code(0).stdout("did not send it before the deadline");
-    run(NODE, &format!("# {done}\nsleep 999")).unwrap().code(0).stdout("ok after 10");
+    run(NODE, &format!("# {done}\nsleep 999")).unwrap().code(0).stdout("ok after 20");
 }
 
 fn a_line_that_a_signal_cuts_is_no_error() {

@@ -23,7 +23,7 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 const FUZZ: &str = "fuzz s.toml --from 1 --seeds 1";
-const NODE: &str = "edition = 3\n[[node]]\nname = 'db'\nrun = 'sh c.sh'\nready = 'up'\n";
+const NODE: &str = "[[node]]\nname = 'db'\nrun = 'sh c.sh'\nready = 'up'\n";
 
 /// A server that never syncs the file with its id, and refuses an empty one.
 const UNSYNCED_ID: &str = "[ -e id ] || { echo 7 >id; touch other; sync other; }
@@ -46,12 +46,6 @@ fn an_error_may_precede_the_last_line() {
         let (Some(one), Some(other)) = (fail("no index"), fail("no segment")) else { return };
         let ran = call(one.path(), FUZZ).code(1).stdout("exit code 1: no index");
         assert_ne!(id(&ran), id(&call(other.path(), FUZZ).code(1)));
-
-        // Without the error, the program has the id that released versions gave to both.
-        let Some(silent) = story(NODE, &format!("{last_line}; exit 1")) else { return };
-        let known = format!("format 1\n{} s.toml: open\n", id(&call(silent.path(), FUZZ)));
-        std::fs::write(one.path().join("known"), known).unwrap();
-        call(one.path(), &format!("{FUZZ} --known known")).stdout("may also cover other bugs");
     }
 }
 
@@ -114,7 +108,7 @@ fn a_dominant_failure_comes_with_an_edit() {
 }
 
 fn a_slow_cluster_gets_a_longer_storm() {
-    let toml = "edition = 3\n[[node]]\nname = 'db'\nrun = 'sleep 9999'\nidle = true\n\
+    let toml = "[[node]]\nname = 'db'\nrun = 'sleep 9999'\nidle = true\n\
         [[client]]\nname = 'c'\nadapter = 'sh c.sh'\n[check]\nmodel = 'set'\n[faults]\nkinds = ['pauses']\n\
         [conditions]\nstart = 'formed'\ntime-scale = 1\nfault-pace = 'frequent'\ncancellation = 'off'";
     for (first_answer, least, most) in [("0", 10, 11), ("1.5", 20, 21)] {
@@ -138,7 +132,7 @@ fn trail(bug: &str, faults: &str) -> Option<Finished> {
         return None;
     }
     let toml = format!(
-        "edition = 3\n[[node]]\nname = 'db'\nrun = '/usr/bin/python3 -S c.sh serve'\nready = 'listening'\n\
+        "[[node]]\nname = 'db'\nrun = '/usr/bin/python3 -S c.sh serve'\nready = 'listening'\n\
          [[client]]\nname = 'c'\nadapter = '/usr/bin/python3 -S c.sh'\nenv.BUG = '{bug}'\n\
          [workload]\nsteady = true\n[check]\nmodel = 'kv'\n[faults]\nsequence = [{faults}]"
     );

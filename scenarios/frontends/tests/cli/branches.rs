@@ -28,7 +28,7 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 const STORY: &str = "seeds_per_start = 32\n[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'ready'\n\
-                     [[client]]\nname = 'c'\nrun = ['sleep', '1']\n[faults]\nkinds = ['pauses']\nstorm = '1s'\n";
+                     [[client]]\nname = 'c'\nrun = ['sleep', '1']\n[faults]\nkinds = ['pauses']\nstorm = '1s'\nafter = '0s'\n";
 const DICE: &str = "while :; do echo ready $(od -An -N4 -tu4 /dev/urandom); sleep 0.5; done";
 
 /// A worker process, to which the test is the campaign.

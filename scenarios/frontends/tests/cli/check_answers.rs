@@ -249,5 +249,5 @@ fn transfers() {
         text.push_str(&format!("{{\"client\":{index},\"call\":{call},{line}}}\n"));
     }
     let all: Vec<String> = (0..8).map(|name| format!("{name}=100")).collect();
-    check(&text, &format!("--model bank --opening {}", all.join(","))).code(0).stdout("of unknown outcome");
+    check(&text, &format!("--model bank --initial {}", all.join(","))).code(0).stdout("of unknown outcome");
 }

@@ -17,7 +17,7 @@ fn initial() {
 {"client":0,"op":"read","output":{"a":6,"b":4},"call":5,"return":6}
 "#;
     check(&[("bank", bank)], "--model bank").code(1).stdout("--initial a=10\n");
-    check(&[("bank", bank)], "--model bank --opening a=10").code(0);
+    check(&[("bank", bank)], "--model bank --initial a=10").code(0);
     check(&[("bank", bank)], "--model bank --initial a=10,b=1").code(1);
     check(&[("bank", bank)], "--model bank --initial first-read").code(0);
     let lines: Vec<&str> = bank.lines().skip(1).collect();

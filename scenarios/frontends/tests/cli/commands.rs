@@ -154,10 +154,18 @@ fn names_of_a_run() {
         "explore --budget 1",
     ] {
         let results = names.map(|name| call(folder.path(), &format!("{command} {name} --json")));
-        for said in &results {
+        for said in &results[..4] {
             assert!(said.out.starts_with('{'), "{command}: {}", said.err);
             assert_eq!((said.code, &said.out), (results[0].code, &results[0].out), "{command}");
         }
+        // The run of a finding follows its script, and so has other options and fewer decisions.
+        let [of_seed, of_finding] =
+            [0, 4].map(|at| serde_json::from_str::<serde_json::Value>(&results[at].out).unwrap());
+        assert_eq!(
+            (results[4].code, &of_finding["digest"]),
+            (results[0].code, &of_seed["digest"]),
+            "{command}"
+        );
     }
 }
 
@@ -249,7 +257,7 @@ fn harmless() {
 fn determinism() {
     alone("determinism rough/holds rough/panics --seeds 10").code(0).stdout("20 runs twice");
     alone("determinism rough/holds --seeds 10 --schedule portfolio").code(0).stdout("10 runs twice");
-    alone("determinism rough/holds:7 --schedule pct2").code(0).stdout("1 run twice");
+    alone("determinism rough/holds:7 --schedule pctcp3").code(0).stdout("1 run twice");
     alone("determinism rough/differs:1 --schedule pos")
         .code(1)
         .stdout("seed 1, schedule pos: DIFFERS")
@@ -308,8 +316,8 @@ while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/; /"se
     let compare = |more: &str| call(folder.path(), &format!("determinism rough/holds --seeds 3 {more}"));
     let twice = compare("").code(0).out;
     let (_, digest) = twice.split_once("digest").unwrap();
-    compare("--beside ./same --beside ./same").code(0).stdout("3 runs in each of 3 builds").stdout(digest);
-    compare("--beside ./same --against ./other")
+    compare("--against ./same --against ./same").code(0).stdout("3 runs in each of 3 builds").stdout(digest);
+    compare("--against ./same --against ./other")
         .code(1)
         .stdout("seed 1: DIFFERS in ./other")
         .stdout("the second run");

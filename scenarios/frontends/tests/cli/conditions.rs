@@ -1,9 +1,9 @@
-//! Tests edition 3 of story files: its default faults, and the conditions that its seeds draw.
+//! Tests the default faults of story files, and the conditions that their seeds draw.
 
 use stormglass::sim::process::Program;
 
 use crate::Test;
-use crate::executables::{run, story};
+use crate::executables::{run, story_as_written};
 use crate::shell::call;
 
 pub(crate) const TESTS: &[Test] = &[
@@ -23,11 +23,11 @@ pub(crate) const TESTS: &[Test] = &[
 ];
 
 /// A server that exits at a disk error.
-const SAVER: &str = "edition = 3\n[[node]]\nname = 'db'\nrun = 'sh c.sh'\nready = 'up'\n";
+const SAVER: &str = "[[node]]\nname = 'db'\nrun = 'sh c.sh'\nready = 'up'\n";
 const SAVES: &str = "echo up; while sleep 0.3; do echo data >>file || exit 1; done";
 
 fn a_story_needs_no_list_of_faults() {
-    let Some(folder) = story(SAVER, SAVES) else { return };
+    let Some(folder) = story_as_written(SAVER, SAVES) else { return };
     let fuzz = call(folder.path(), "fuzz s.toml --from 0 --seeds 24 -v").code(0);
     fuzz.stdout("after an injected disk error").stdout("graceful stop").stdout("failed runs by fault-pace");
 }
@@ -53,7 +53,7 @@ fn a_full_disk_explains_an_exit() {
 fn the_rehearsal_names_the_faults_left_out() {
     let kinds =
         "['crashes', 'links', 'partitions', 'pauses', 'disks', 'resets', 'slow-nodes', 'power-losses']";
-    let Some(folder) = story(&format!("{SAVER}[faults]\nkinds = {kinds}"), SAVES) else { return };
+    let Some(folder) = story_as_written(&format!("{SAVER}[faults]\nkinds = {kinds}"), SAVES) else { return };
     call(folder.path(), "rehearse s.toml")
         .code(0)
         .stdout("default faults: crash-points, restarts, full-disks");
@@ -62,7 +62,7 @@ fn the_rehearsal_names_the_faults_left_out() {
 fn except_leaves_out_kinds() {
     // Returns the kinds that a run was allowed to have, and the output of the rehearsal.
     let allowed_by = |faults: &str| {
-        let folder = story(&format!("{SAVER}[faults]\n{faults}"), SAVES)?;
+        let folder = story_as_written(&format!("{SAVER}[faults]\n{faults}"), SAVES)?;
         let run = call(folder.path(), "run s.toml --seed 1 --json");
         let run: serde_json::Value = serde_json::from_str(&run.out).expect("JSON");
         let kinds = run["tested"]["exercised"]["faults"].as_object().expect("kinds").keys().cloned();
@@ -83,15 +83,15 @@ fn except_leaves_out_kinds() {
     assert!(rehearsal.contains("faults: partitions,") && !rehearsal.contains("sync-errors"), "{rehearsal}");
 
     let fixed = "except = ['links']\nsequence = [{ at = '1s', kind = 'resets', nodes = ['db'] }]";
-    let Some(folder) = story(&format!("{SAVER}[faults]\n{fixed}"), SAVES) else { return };
-    call(folder.path(), "list s.toml").code(64).stderr("s.toml:7: a `sequence` has all the faults");
+    let Some(folder) = story_as_written(&format!("{SAVER}[faults]\n{fixed}"), SAVES) else { return };
+    call(folder.path(), "list s.toml").code(64).stderr("s.toml:6: a `sequence` has all the faults");
 }
 
 fn a_failed_sync_is_named_with_the_way_out() {
-    // Before edition 3, a server must not exit at a disk error. This one ignores all but failed syncs.
-    let toml = SAVER.replace("= 3", "= 2") + "[faults]\nkinds = ['sync-errors', 'write-errors']\n";
+    // Without the operator, a server must not exit at a disk error. This one ignores all but failed syncs.
+    let toml = SAVER.to_owned() + "[faults]\noperator = false\nkinds = ['sync-errors', 'write-errors']\n";
     let server = ": >>file; echo up; while sleep 0.3; do echo data >>file; sync file || exit 1; done";
-    let Some(folder) = story(&toml, server) else { return };
+    let Some(folder) = story_as_written(&toml, server) else { return };
     let fuzz = "fuzz s.toml --from 0 --seeds 8 --jobs 1 --fail-fast";
     call(folder.path(), fuzz).code(1).stdout("disk errors: the run had a failed sync (sync-errors)");
 
@@ -104,7 +104,7 @@ fn a_failed_sync_is_named_with_the_way_out() {
         .stdout("many stores do not survive a failed sync")
         .stdout(edit);
 
-    let Some(folder) = story(&(toml + edit), server) else { return };
+    let Some(folder) = story_as_written(&(toml + edit), server) else { return };
     call(folder.path(), fuzz).code(0);
 }
 
@@ -112,7 +112,7 @@ fn a_power_loss_is_named_with_the_way_out() {
     // The server refuses to start if its file has lost the content that it never synced.
     let toml = format!("test-first-start = true\n{SAVER}[faults]\nkinds = ['pauses', 'power-losses']\n");
     let server = "[ -e file ] && [ ! -s file ] && exit 1; : >>file; sync file .; echo data >>file; echo up; exec sleep 9999";
-    let Some(folder) = story(&toml, server) else { return };
+    let Some(folder) = story_as_written(&toml, server) else { return };
     let fuzz = "fuzz s.toml --from 0 --seeds 12 --jobs 1 --fail-fast --setting conditions.start=formed";
     call(folder.path(), fuzz).code(1);
 
@@ -122,7 +122,7 @@ fn a_power_loss_is_named_with_the_way_out() {
     let edit = "except = [\"power-losses\"]";
     call(folder.path(), &format!("shrink findings/{finding} --budget 40 --jobs 1")).stdout(edit);
 
-    let Some(folder) = story(&(toml + edit), server) else { return };
+    let Some(folder) = story_as_written(&(toml + edit), server) else { return };
     call(folder.path(), fuzz).code(0);
 }
 
@@ -130,20 +130,17 @@ fn a_wrong_condition_is_named() {
     for (text, message) in [
         (
             format!("{SAVER}[conditions]\nload = 'heavy'"),
-            "s.toml:7: the condition `load` has no value `heavy`",
+            "s.toml:6: the condition `load` has no value `heavy`",
         ),
         (format!("{SAVER}[conditions]\npace = 'rare'"), "but only time-scale, fault-pace"),
-        (SAVER.replace("edition = 3", "conditions.load = 'dense'"), "[conditions] needs `edition = 3`"),
-        (SAVER.replace("= 3", "= 4"), "s.toml:1: there is no edition 4"),
     ] {
-        let Some(folder) = story(&text, SAVES) else { return };
+        let Some(folder) = story_as_written(&text, SAVES) else { return };
         call(folder.path(), "list s.toml").code(64).stderr(message);
     }
 }
 
 /// The setup runs on the server, and takes a second between its two steps.
-const SET_UP: &str = "edition = 3
-[[node]]
+const SET_UP: &str = "[[node]]
 name = 'db'
 run = 'sh c.sh serve'
 ready = 'up'
@@ -162,7 +159,7 @@ fn faults_strike_during_the_setup() {
     serve) if [ -e begun ] && [ ! -e done ]; then echo 'fatal: half a schema' >&2; exit 1; fi; echo up; sleep 999 ;;
     create) : >begun; sleep 1; : >done ;;
     esac";
-    let Some(folder) = story(SET_UP, script) else { return };
+    let Some(folder) = story_as_written(SET_UP, script) else { return };
     let fuzz = |options| call(folder.path(), &format!("fuzz s.toml --from 0 --seeds 12 {options}"));
     fuzz("").code(1).stdout("half a schema").stdout("conditions: faults begin before the cluster has formed");
     fuzz("--setting conditions.start=formed").code(0);
@@ -170,7 +167,7 @@ fn faults_strike_during_the_setup() {
 
 fn a_setup_that_cannot_be_repeated_gets_no_faults() {
     let script = "case $1 in serve) echo up; sleep 999 ;; create) mkdir schema && sleep 1 ;; esac";
-    let Some(folder) = story(SET_UP, script) else { return };
+    let Some(folder) = story_as_written(SET_UP, script) else { return };
     call(folder.path(), "fuzz s.toml --from 0 --seeds 12").code(0).stdout("ok. 12 passed, 0 failed");
 }
 
@@ -180,6 +177,6 @@ fn a_long_pause_is_no_stall() {
         [faults]\nsequence = [{ at = '100m', kind = 'pauses', nodes = ['db'], for = '10ms' }]
         [check]\nworkload = 'unique-ids'";
     let script = r#"while read -r line; do n=$((n + 1)); echo "{\"output\":$n}"; done"#;
-    let Some(folder) = story(toml, script) else { return };
+    let Some(folder) = story_as_written(toml, script) else { return };
     call(folder.path(), "fuzz s.toml --from 1 --seeds 3").code(0);
 }

@@ -36,7 +36,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("coverage::coverage_adds_one_line_to_a_pass", coverage_adds_one_line_to_a_pass),
 ];
 
-const SERVER: &str = "edition = 1\n[settings]\nside = ['left', 'right']\n\
+const SERVER: &str = "[settings]\nside = ['left', 'right']\n\
     [[node]]\nname = 'db'\nrun = ['./server', '{setting side}']\nready = 'serving'\nprocessors = 2\n\
     [[client]]\nname = 'c'\nrun = 'sh c.sh'\n[faults]\nsequence = [{ at = '1s', kind = 'power-losses', nodes = ['db'], for = '100ms' }]";
 
@@ -224,7 +224,12 @@ fn faults_actions_and_assertions_are_listed() {
     };
     let result = campaign(folder.path(), "--seeds 12");
     let items = Vec::from_iter(
-        result["never_tested"].as_array().unwrap().iter().map(|it| [&it["kind"], &it["name"]]),
+        result["never_tested"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|it| it["kind"] != "condition")
+            .map(|it| [&it["kind"], &it["name"]]),
     );
     assert_eq!(
         items,

@@ -35,7 +35,7 @@ fn dies(story: &str, oracle: &str, headline: &str, code: i32) {
     for jobs in [1, 3] {
         let folder = tempfile::tempdir().unwrap();
         let line =
-            format!("fuzz rough/{story} --from 0 --seeds 20 --jobs {jobs} --patience 2s --json r.json");
+            format!("fuzz rough/{story} --from 0 --seeds 20 --jobs {jobs} --cpu-limit 2s --json r.json");
         call(folder.path(), &line)
             .code(code)
             .stdout(&format!("rough/{story}, seed {FATAL}:"))

@@ -54,7 +54,7 @@ fn a_crash_below_a_supervisor_fails_and_other_ends_are_listed() {
         .unwrap()
         .code(0)
         .stdout("sh` of db ended with exit code 3: ")
-        .stdout("entry # is torn (3 times)");
+        .stdout("entry # is torn (6 times)");
     let two = "echo up; sh -c 'echo panic: one; exit 2'; sh -c 'echo two >&2; exit 4'; sleep 999";
     run(NODE, two).unwrap().code(0).stdout("exit code 2: panic: one").stdout("exit code 4: two");
     let test = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']";

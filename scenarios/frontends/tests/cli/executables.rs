@@ -37,6 +37,16 @@ const COIN: &str = "n=$(od -An -N1 -tu1 /dev/urandom); echo drew $n; [ $n -lt 12
 
 /// Returns a folder with `s.toml` and `c.sh`; `None` where executables cannot run.
 pub(crate) fn story(toml: &str, script: &str) -> Option<TempDir> {
+    story_as_written(&with_named_faults(toml), script)
+}
+
+/// Turns the default faults off in a story that names none, since most tests are about something else.
+pub(crate) fn with_named_faults(toml: &str) -> String {
+    let names_faults = toml.contains("[faults") || toml.contains("faults.") || toml.contains("faults =");
+    if names_faults { toml.to_owned() } else { format!("{toml}\n[faults]\nkinds = []\n") }
+}
+
+pub(crate) fn story_as_written(toml: &str, script: &str) -> Option<TempDir> {
     check_tracing().inspect_err(|why| println!("SKIPPED: {why}")).ok()?;
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("s.toml"), toml).unwrap();
@@ -96,15 +106,15 @@ fn a_program_that_fails_is_a_failure() {
     let node = CLIENT.replace("client", "node");
     run(&node, "kill -SEGV $$").unwrap().code(1).stdout("c ended by itself with signal 11");
     run(&format!("{node}[faults]"), "sleep 100").unwrap().code(0).stdout("ok after 20 s");
-    run(&format!("deadline = '5s'\n{CLIENT}"), "sleep 6").unwrap().code(2).stdout("c has not finished");
+    run(&format!("deadline = '5s'\n{CLIENT}"), "sleep 60").unwrap().code(2).stdout("c has not finished");
     run(&format!("{CLIENT}[faults]"), "sleep 2").unwrap().code(0).stdout("ok after 2");
 }
 
 fn a_node_with_restart_starts_again() {
     let toml = format!("{}restart = '3s'", CLIENT.replace("client", "node"));
     let Some(ran) = run(&toml, "echo x >>starts; wc -l <starts; exit 1") else { return };
-    // The node restarts every 3 s for the 10 s of the run plus the 2-minute deadline: 44 starts.
-    assert!(!ran.code(3).stderr("c: 44\n").err.contains("c: 45"));
+    // The node restarts every 3 s for 20 s of storm and recovery, plus the 2-minute deadline: 47 starts.
+    assert!(!ran.code(3).stderr("c: 47\n").err.contains("c: 48"));
 }
 
 fn printed_operations_are_checked() {

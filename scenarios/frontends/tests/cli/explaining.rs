@@ -103,7 +103,7 @@ fn cut_off() {
 
 fn holds() {
     let folder = tempfile::tempdir().unwrap();
-    call(folder.path(), "explain rough/holds:1 --when").code(64).stderr("rough/holds, seed 1: holds");
+    call(folder.path(), "explain rough/holds:1").code(64).stderr("rough/holds, seed 1: holds");
     call(folder.path(), "explain rough/holds:1").code(64).stderr("rough/holds, seed 1: holds");
     call(folder.path(), "explain rough/poisoned:1 --futures 0").code(64).stderr("--futures");
 }

@@ -11,7 +11,7 @@ use crate::shell::call;
 
 pub(crate) const TESTS: &[Test] = &[
     ("file_systems::a_finding_names_the_model_that_it_needs", a_finding_names_the_model_that_it_needs),
-    ("file_systems::a_stored_finding_keeps_its_model", a_stored_finding_keeps_its_model),
+    ("file_systems::a_stored_finding_gets_todays_model", a_stored_finding_gets_todays_model),
     ("file_systems::the_first_start_of_a_container_is_durable", the_first_start_of_a_container_is_durable),
     ("file_systems::root_can_use_su", root_can_use_su),
 ];
@@ -47,19 +47,19 @@ fn a_finding_names_the_model_that_it_needs() {
     call(folder, "run s.toml").code(64).stderr("did you mean `ext4`?");
 }
 
-/// Both sample findings are seed 1 of a story without a `file-system` key. The one in format 4 must
-/// replay with the POSIX model, which can lose a file that was written 50 s earlier.
-fn a_stored_finding_keeps_its_model() {
+/// Both sample findings are seed 1 of a story without a `file-system` key. The one in format 4 was found under the POSIX
+/// model, which can lose a file that was written 50 s earlier. That ext4 keeps the file is no fix.
+fn a_stored_finding_gets_todays_model() {
     let Some(folder) = story("", SCRIPT) else { return };
     let folder = folder.path();
-    for (name, at, model) in [("format-5.json", "1s", "ext4"), ("format-4.json", "50s", "posix")] {
+    for (name, at, code, text) in [
+        ("format-5.json", "1s", 1, "file system: ext4"),
+        ("format-4.json", "50s", 3, "programs have not changed"),
+    ] {
         write_story(folder, "", at);
         fs::copy(sample(name), folder.join(name)).unwrap();
-        call(folder, &format!("replay {name}"))
-            .stdout("exit code 3")
-            .stdout(&format!("file system: {model}"));
+        call(folder, &format!("replay {name} --tries 8")).code(code).stdout(text);
     }
-    call(folder, "run s.toml --seed 1").code(0);
 }
 
 fn the_first_start_of_a_container_is_durable() {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::Test;
-use crate::executables::story;
+use crate::executables::{story, with_named_faults};
 use crate::shell::{AS_COMMAND, call, finish};
 
 pub(crate) const TESTS: &[Test] = &[
@@ -16,7 +16,15 @@ pub(crate) const TESTS: &[Test] = &[
     ("fixes::an_edit_does_not_hide_a_bug", an_edit_does_not_hide_a_bug),
     ("fixes::a_pass_needs_a_rate_and_enough_tries", a_pass_needs_a_rate_and_enough_tries),
     ("fixes::another_symptom_is_no_fix", another_symptom_is_no_fix),
-    ("fixes::a_stored_finding_keeps_its_identity_and_rate", a_stored_finding_keeps_its_identity_and_rate),
+    (
+        "fixes::a_stored_finding_keeps_its_identity_but_not_its_rate",
+        a_stored_finding_keeps_its_identity_but_not_its_rate,
+    ),
+    ("fixes::an_upgrade_alone_is_no_fix", an_upgrade_alone_is_no_fix),
+    (
+        "fixes::a_rust_finding_loses_the_rate_of_another_revision",
+        a_rust_finding_loses_the_rate_of_another_revision,
+    ),
     ("fixes::a_rust_finding_has_its_rate", a_rust_finding_has_its_rate),
     ("fixes::measuring_runs_no_recorded_host_command", measuring_runs_no_recorded_host_command),
     ("fixes::plain_seeds_find_a_bug_that_became_rare", plain_seeds_find_a_bug_that_became_rare),
@@ -130,14 +138,60 @@ fn another_symptom_is_no_fix() {
     call(folder.path(), "shrink findings/f.json").code(64).stderr("no longer has the finding's failure");
 }
 
-fn a_stored_finding_keeps_its_identity_and_rate() {
+fn a_stored_finding_keeps_its_identity_but_not_its_rate() {
     let Some(folder) = story("", "echo 'fatal: the count is gone' >&2; exit 1") else { return };
     let folder = folder.path();
     fs::write(folder.join("f.json"), include_str!("format4.json")).unwrap();
-    fs::write(folder.join("story.toml"), CLIENT.replace("'c'", "'counter'")).unwrap();
+    fs::write(folder.join("story.toml"), with_named_faults(&CLIENT.replace("'c'", "'counter'"))).unwrap();
     assert!(!call(folder, "replay f.json --json").code(1).out.contains("verification"));
     fs::write(folder.join("c.sh"), "true").unwrap();
-    call(folder, "replay f.json").code(0).stdout("it failed in 8 of 8 before");
+    // Another simulator has measured its rate, and it has no recorded programs with which to measure again.
+    call(folder, "replay f.json").code(3).stdout("they may also have passed before the change");
+    call(folder, "replay f.json --tries 3").code(0).stdout("not seen in 3 runs");
+}
+
+/// The edits of the finding stand for a later simulator, under which the bug never shows.
+fn an_upgrade_alone_is_no_fix() {
+    let toml = "file-system = 'posix'\n[[node]]\nname = 'db'\nrun = 'sh c.sh'\nready = 'up'\n\
+        [faults]\nsequence = [{ at = '1s', kind = 'power-losses', nodes = ['db'], for = '1s' }]";
+    // Only the model `posix` can keep the second file without the first.
+    let server = "[ -e b ] && [ ! -e a ] && exit 3; : >a; : >b; echo up; exec sleep 9999";
+    let Some(folder) = story(toml, server) else { return };
+    let folder = folder.path();
+    find(folder, "s.toml");
+    edit_finding(folder, |finding| {
+        finding["stormglass"] = "0.2.2+0".into();
+        finding["reproduction"] = json!({"failed": 8, "tries": 8});
+        finding["expected"]["rules"]["forces_ext4"] = true.into();
+    });
+    let corpus = "fuzz s.toml --corpus findings --findings new --from 1 --seeds 1 --jobs 1";
+    call(folder, &format!("{REPLAY} --tries 4")).code(3).stdout("the programs have not changed");
+    call(folder, corpus).stdout("1 pass, but are not shown to be fixed");
+
+    // An edit that fixes nothing: the recorded program does not fail under this simulator either.
+    fs::write(folder.join("c.sh"), format!("{server} # edited")).unwrap();
+    for tries in ["", "--tries 4"] {
+        call(folder, &format!("{REPLAY} {tries}")).code(3).stdout("so do those of the programs that failed");
+    }
+    call(folder, corpus).stdout("1 pass, but are not shown to be fixed");
+}
+
+fn a_rust_finding_loses_the_rate_of_another_revision() {
+    let folder = tempfile::tempdir().unwrap();
+    find(folder.path(), "rough/goes_on");
+    let replay = |format: u32, revision: Option<u32>| {
+        edit_finding(folder.path(), |finding| {
+            (finding["story"], finding["stormglass"]) = ("rough/holds".into(), "0.2.2+0".into());
+            finding["format"] = format.into();
+            finding["revision"] = revision.into();
+            finding["reproduction"] = json!({"failed": 8, "tries": 8});
+        });
+        call(folder.path(), REPLAY)
+    };
+    replay(10, Some(1)).code(0).stdout("it failed in 8 of 8 before");
+    replay(10, Some(0)).code(3).stdout("--tries N accepts");
+    replay(9, None).code(3).stdout("--tries N accepts");
+    call(folder.path(), &format!("{REPLAY} --tries 0")).code(3).stderr("simulates other runs");
 }
 
 fn a_rust_finding_has_its_rate() {
@@ -167,6 +221,12 @@ fn measuring_runs_no_recorded_host_command() {
     fs::write(folder.join("s.toml"), CLIENT).unwrap();
     fs::write(folder.join("c.sh"), "true").unwrap();
     call(folder, &format!("replay {finding}")).code(3);
+    // A corpus measures the recorded programs only after an upgrade.
+    let mut stored: Value = serde_json::from_slice(&fs::read(folder.join(finding)).unwrap()).unwrap();
+    stored["stormglass"] = "0.2.2+0".into();
+    fs::write(folder.join(finding), stored.to_string()).unwrap();
+    call(folder, "fuzz s.toml --corpus findings --findings new --from 1 --seeds 1 --jobs 1")
+        .stdout("not shown");
     assert!(!folder.join("ran").exists());
 }
 

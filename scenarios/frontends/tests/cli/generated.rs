@@ -119,12 +119,11 @@ impl Types {
         let scalar = json!({ "type": ["string", "number", "boolean"] });
         match last.ident.to_string().as_str() {
             "Option" | "Spanned" => inner,
-            "Value" => json!({}),
+            "Value" | "IgnoredAny" => json!({}),
             "String" => json!({ "type": "string" }),
             "bool" => json!({ "type": "boolean" }),
             "f64" => json!({ "type": "number" }),
             "u16" | "u32" | "u64" | "usize" => json!({ "type": "integer", "minimum": 0 }),
-            "Edition" => json!({ "enum": [1, 2, 3] }),
             name if name.starts_with("NonZero") => json!({ "type": "integer", "minimum": 1 }),
             "Time" => json!({ "type": "string", "pattern": "^[0-9.]" }),
             "Words" => json!({ "type": ["array", "string"], "items": scalar }),

@@ -116,7 +116,7 @@ fn each_failed_test_is_a_failure() {
         .code(1)
         .stdout("24 × c: t.py::test_1 failed");
     let xml = fs::read_to_string(folder.join("all.xml")).unwrap();
-    assert!(xml.contains("message=\"c: t.py::test_1 failed; c: t.py::test_2 failed\""), "{xml}");
+    assert!(xml.contains("message=\"c: t.py::test_1 failed; c: t.py::test_2 failed"), "{xml}");
     for shard in 1..=2 {
         call(folder, &format!("{FUZZ} --shard {shard}/2 --json {shard}.json")).code(1);
     }

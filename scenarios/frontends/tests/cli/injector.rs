@@ -92,7 +92,7 @@ fn an_old_finding_of_unchanged_programs_is_not_fixed() {
 }
 
 fn replicas_may_have_their_own_tables() {
-    let rest = "[[client]]\nname = 'c'\nadapter = ['sh', 'c.sh']\n[check]\nworkload = 'set'\nprogress = '3s'\n\
+    let rest = "[[client]]\nname = 'c'\nadapter = ['sh', 'c.sh']\n[check]\nworkload = 'set'\nprogress = '3s'\nstrict = false\n\
                 [faults]\nsequence = [{ at = '0s', kind = 'crashes', nodes = ['db1'], for = '8s' }]";
     let stuck = format!("[ $(date +%S) -ge 8 ] || exit\n{SET}");
     let table = |name: &str| format!("[[node]]\nname = '{name}'\nrun = ['sleep', '999']\n");
@@ -101,7 +101,7 @@ fn replicas_may_have_their_own_tables() {
     let Some(numbered) = with("", ["db1", "db2", "db3"]) else { return };
     numbered.code(0).stdout("these look like replicas").stdout("set `replicas = []`");
     let tables = ["db1", "db2", "db3"].map(table).concat();
-    run(&(tables + &rest.replace("[check]", "[check]\nstrict = true")), &stuck)
+    run(&(tables + &rest.replace("strict = false", "")), &stuck)
         .unwrap()
         .code(2)
         .stdout("db2, db3 have been up");

@@ -7,7 +7,7 @@ use crate::shell::call;
 pub(crate) const TESTS: &[Test] = &[
     ("inputs::each_operation_of_a_store_is_checked", each_operation_of_a_store_is_checked),
     ("inputs::logs_are_checked", logs_are_checked),
-    ("inputs::values_are_distinctive_on_request", values_are_distinctive_on_request),
+    ("inputs::values_are_distinctive_by_default", values_are_distinctive_by_default),
     (
         "inputs::an_operation_that_keeps_failing_has_its_error_quoted",
         an_operation_that_keeps_failing_has_its_error_quoted,
@@ -54,9 +54,9 @@ fn logs_are_checked() {
     expect(tables, None, "quotes", 70, "the offset as a number");
 }
 
-fn values_are_distinctive_on_request() {
+fn values_are_distinctive_by_default() {
     let script = r#"read -r line; line=${line##*:}; echo "digits: $((${#line} - 1))" >&2"#;
-    for (table, expected) in [("", "digits: 1\n"), ("[workload]\nvalues = 'distinctive'", "digits: 10\n")] {
+    for (table, expected) in [("", "digits: 10\n"), ("[workload]\nvalues = 'small'", "digits: 1\n")] {
         let toml =
             format!("[[client]]\nname = 'c'\nadapter = ['sh', 'c.sh']\n[check]\nmodel = 'set'\n{table}");
         run(&toml, script).map(|ran| ran.stderr(expected));

@@ -16,10 +16,10 @@ pub(crate) const TESTS: &[Test] = &[
 const NODE: &str = "[[node]]\nname = 'n'\ncount = 2\nrun = ['sh', 'c.sh']\nenv = { ME = '{name}' }\n";
 
 fn a_command_sees_the_moment() {
-    let Some(folder) = story(NODE, "for n in 1 2 3 4 5; do echo $n >count; sleep 3; done") else { return };
+    let Some(folder) = story(NODE, "for n in 1 2 3 4 5; do echo $n >count; sleep 6; done") else { return };
     let folder = folder.path();
     let inspect = |rest: &str| call(folder, &format!("inspect s.toml:1 {rest}"));
-    assert_eq!(inspect("--node n2 --at 5s -- cat count").code(0).stderr("n2 at 5 s").out, "2\n");
+    assert_eq!(inspect("--node n2 --at 7s -- cat count").code(0).stderr("n2 at 7 s").out, "2\n");
     assert_eq!(inspect("--node n2 -- cat count").code(0).out, "4\n");
     inspect("--node n2 -- cat gone").code(1).stderr("No such file");
     inspect("--node n2 --at 1s --deadline 1s -- sleep 2").code(124);
@@ -28,7 +28,7 @@ fn a_command_sees_the_moment() {
     inspect("--node n2 --at 1h -- ls").code(64).stderr("the run ends earlier");
     inspect("--node n3 -- ls").code(64).stderr("there are n1, n2");
 
-    fs::write(folder.join("lines"), "x='a b'; cat\n((\nsleep 3; false\necho $? $x $ME $(cat count)\nexit 7")
+    fs::write(folder.join("lines"), "x='a b'; cat\n((\nsleep 6; false\necho $? $x $ME $(cat count)\nexit 7")
         .unwrap();
     let lines = fs::File::open(folder.join("lines")).unwrap();
     let shell = finish(command(folder, "inspect s.toml:1 --node n1 --at 1s").stdin(lines));

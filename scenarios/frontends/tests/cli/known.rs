@@ -102,13 +102,12 @@ fn a_history_has_an_id_for_each_symptom() {
     let folder = folder.path();
     accept_all(folder, FUZZ).stdout("a read is stale");
     fuzz_edited(folder, &script(7)).code(1).stdout("never written");
-    let lost = suggested_lines(&fuzz_edited(folder, &script(1)).code(1).stdout("lost at the final read"));
+    fuzz_edited(folder, &script(1)).code(1).stdout("lost at the final read");
 
+    // The id that all such histories once shared accepts none of them, and the summary has the lines to write instead.
     fs::write(folder.join("known"), format!("{NOT_LINEARIZABLE} s.toml: listed earlier")).unwrap();
-    let ran = fuzz_edited(folder, &script(1))
-        .code(0)
-        .stdout(&format!("finer ids that you mean: {:.10}, ", lost.trim()));
-    assert!(!ran.out.contains("did not occur"), "{}", ran.out);
+    let ran = fuzz_edited(folder, &script(1)).code(1).stdout("did not occur");
+    assert!(!suggested_lines(&ran).is_empty(), "{}", ran.out);
 }
 
 fn a_stall_has_its_role_and_last_error() {
@@ -239,9 +238,9 @@ fn a_last_warning_tells_exits_apart() {
         accept_all(folder, FUZZ).stdout(": Bad log at 17 id ");
         fuzz_edited(folder, &script("Bad log at 29", 0.0)).code(0);
         fuzz_edited(folder, &script("Bad cluster file", 0.0)).code(code);
-        // An older warning leaves the id of a silent exit, which earlier versions gave to all of these.
+        // An older warning leaves the id of a silent exit, which accepts no other.
         fs::write(folder.join("c.sh"), script("Memory is low", 0.5)).unwrap();
         accept_all(folder, FUZZ);
-        fuzz_edited(folder, &script("Bad cluster file", 0.0)).code(0).stdout("finer ids");
+        fuzz_edited(folder, &script("Bad cluster file", 0.0)).code(code);
     }
 }

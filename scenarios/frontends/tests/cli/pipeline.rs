@@ -151,7 +151,7 @@ pub(crate) fn serve(bug: String) {
 }
 
 pub(crate) fn stories() -> Vec<Story> {
-    vec![Story::new("pipeline/rust", "a scripted server", in_rust).edition(2).catches(TABLE)]
+    vec![Story::new("pipeline/rust", "a scripted server", in_rust).catches(TABLE)]
 }
 
 async fn drive<Op: Clone + 'static, Reply: 'static>(

@@ -8,7 +8,10 @@ use crate::shell::{Finished, call};
 pub(crate) const TESTS: &[Test] = &[
     ("read_back::every_key_is_read_in_the_end", every_key_is_read_in_the_end),
     ("read_back::a_replica_gets_time_to_catch_up", a_replica_gets_time_to_catch_up),
-    ("read_back::former_ids_still_match", former_ids_still_match),
+    (
+        "read_back::a_refused_send_and_a_lagging_replica_are_two_failures",
+        a_refused_send_and_a_lagging_replica_are_two_failures,
+    ),
     ("read_back::lost_commits_fail_at_weak_levels", lost_commits_fail_at_weak_levels),
     ("read_back::only_a_certain_loss_fails", only_a_certain_loss_fails),
     ("read_back::a_bank_keeps_its_transfers", a_bank_keeps_its_transfers),
@@ -102,7 +105,7 @@ fn a_replica_gets_time_to_catch_up() {
 }
 
 /// The second client never gets a message, and the first gets one whose send was refused.
-fn former_ids_still_match() {
+fn a_refused_send_and_a_lagging_replica_are_two_failures() {
     let toml = "[[node]]\nname = 'db'\nrun = ['sleep', '999']\n\
                 [[client]]\nname = 'c'\ncount = 2\non = 'db'\nadapter = ['sh', 'c.sh', '{index}']\n\
                 [check]\nworkload = 'kafka'";
@@ -123,8 +126,6 @@ fn former_ids_still_match() {
     let Some(folder) = story(toml, script) else { return };
     let fuzz = "fuzz s.toml --from 1 --seeds 1";
     call(folder.path(), fuzz).code(1).stdout("aborted-read").stdout("diverged");
-    std::fs::write(folder.path().join("known"), "20b70a33b6 s.toml: the anomaly `unexpected`").unwrap();
-    call(folder.path(), &format!("{fuzz} --known known")).code(0);
 }
 
 fn lost_commits_fail_at_weak_levels() {

@@ -96,10 +96,10 @@ fn look_alikes_pass() {
         assert!(!result.out.contains("warning"), "{}", result.out);
     }
     let undeclared_standby = refusing("address == 'c'");
-    undeclared_standby.record().code(0).stdout("warning: c never answered");
-    Cluster { policy: "fail", ..undeclared_standby }.record().code(3);
-    refusing(LOST_SERVER).record().code(0).stdout("warning: fewer servers");
+    Cluster { policy: "warn", ..undeclared_standby }.record().code(0).stdout("warning: c never answered");
+    undeclared_standby.record().code(3);
+    Cluster { policy: "warn", ..refusing(LOST_SERVER) }.record().code(0).stdout("warning: fewer servers");
     let write_once = refusing("write and (values or address != 'a')");
-    write_once.record().code(0).stdout("warning: a key cannot be written");
-    Cluster { policy: "fail", ..write_once }.record().code(3);
+    Cluster { policy: "warn", ..write_once }.record().code(0).stdout("warning: a key cannot be written");
+    write_once.record().code(3);
 }

@@ -103,12 +103,9 @@ fn a_harmful_action_does_not_hide_a_broken_one() {
 
 fn an_error_with_exit_code_0_is_noticed() {
     let toml = STORY.replace("'sh c.sh compact'", "['sh', '-c', 'echo ERR unknown command; echo try HELP']");
-    let Some(ran) = execute(&toml, FUZZ) else { return };
+    let Some(ran) = execute(&format!("{toml}strict = false"), FUZZ) else { return };
     ran.code(0).stdout("exits with 0, but prints: ERR unknown command");
-    execute(&(toml + "strict = true"), FUZZ)
-        .unwrap()
-        .code(3)
-        .stdout("despite exit code 0: ERR unknown command");
+    execute(&toml, FUZZ).unwrap().code(3).stdout("despite exit code 0: ERR unknown command");
 }
 
 fn a_state_may_change_late() {
@@ -139,10 +136,10 @@ fn a_state_must_depend_on_the_data() {
     };
     let Some(ran) = with("state = 'echo ERR unknown command'", "") else { return };
     ran.code(3).stdout("ERR unknown command");
-    with(r#"state = ['echo', '{"error":"","members":2}']"#, "").unwrap().code(0);
-    with("state = 'echo two members'", "").unwrap().code(0).stdout("`static-state = true`");
-    with("state = 'echo two members'", "strict = true").unwrap().code(3).stdout("before and after writes");
-    with("state = 'echo two members'\nstatic-state = true", "strict = true").unwrap().code(0);
+    with(r#"state = ['echo', '{"error":"","members":2}']"#, "strict = false").unwrap().code(0);
+    with("state = 'echo two members'", "strict = false").unwrap().code(0).stdout("`static-state = true`");
+    with("state = 'echo two members'", "").unwrap().code(3).stdout("before and after writes");
+    with("state = 'echo two members'\nstatic-state = true", "").unwrap().code(0);
 }
 
 fn a_command_may_be_safe_only_in_its_sequence() {

@@ -1,4 +1,4 @@
-//! The story files and the stored files of versions 0.2.0 and 0.2.1.
+//! The story files and the stored files of earlier versions.
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -13,6 +13,7 @@ use crate::shell::{call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("released::files_open", files_open),
+    ("released::files_of_format_9_replay", files_of_format_9_replay),
     ("released::stories_run", stories_run),
     ("released::known_failures_and_results_work", known_failures_and_results_work),
 ];
@@ -50,6 +51,34 @@ fn files_open() {
     // The stand-in for etcd fails, too: the replay recognises the failure, in a run with another digest.
     let replayed = finish(command(folder, &format!("replay {FINDING}")).env("PATH", &path));
     replayed.stderr("program etcd").stderr("digest was");
+}
+
+fn files_of_format_9_replay() {
+    let Some(folder) = crate::executables::story("", "") else { return };
+    let folder = folder.path();
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/format-9");
+    let [bundle, command, finding] =
+        ["lock.toml-1.min.bundle", "false-6ec6fb.exec.toml", "false-6ec6fb-1781438704.min.json"];
+    for file in [bundle, "store/test.json"] {
+        fs::create_dir_all(folder.join("store")).unwrap();
+        fs::copy(samples.join(file), folder.join(file)).unwrap();
+    }
+    fs::create_dir(folder.join("findings")).unwrap();
+    for file in [command, finding] {
+        // The saved command names the folder in which it ran.
+        let text = fs::read_to_string(samples.join(file)).unwrap();
+        fs::write(
+            folder.join("findings").join(file),
+            text.replace("/tmp/samples/ex", folder.to_str().unwrap()),
+        )
+        .unwrap();
+    }
+    call(folder, &format!("replay findings/{finding}")).code(1).stdout("exit code 1");
+    call(folder, "maelstrom with store replay maelstrom/echo:1").code(3).stdout("messages in one second");
+    // The program in the bundle is for x86-64, and its story file has the key `edition`.
+    if cfg!(target_arch = "x86_64") {
+        call(folder, &format!("replay {bundle}")).code(1).stdout("stale lock");
+    }
 }
 
 fn stories_run() {

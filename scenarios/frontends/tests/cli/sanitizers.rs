@@ -43,7 +43,7 @@ fn server(sanitizer: &str) -> Option<TempDir> {
 fn with_node(folder: &TempDir, keys: &str, line: &str) -> Finished {
     let toml =
         format!("[[client]]\nname = 'c'\nrun = 'sleep 3'\n[[node]]\nname = 'db'\nready = 'serving'\n{keys}");
-    fs::write(folder.path().join("s.toml"), toml).unwrap();
+    fs::write(folder.path().join("s.toml"), crate::executables::with_named_faults(&toml)).unwrap();
     call(folder.path(), line)
 }
 

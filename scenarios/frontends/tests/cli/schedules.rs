@@ -148,11 +148,6 @@ fn names() {
         assert_eq!(digest(strategy), digest(strategy), "{strategy}");
         assert_ne!(digest(strategy), digest("fifo"), "{strategy}");
     }
-    // Names of version 0.1.0.
-    for (former, nearest) in [("walk", "pos"), ("pct2", "pctcp3"), ("starve", "pctcp3"), ("guided", "pctcp3")]
-    {
-        assert_eq!(digest(former), digest(nearest), "{former}");
-    }
 }
 
 fn portfolio() {

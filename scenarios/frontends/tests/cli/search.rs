@@ -160,7 +160,9 @@ fn a_thread_is_held_at_a_log_line() {
 fn reads_dominate_while_leaders_are_paused() {
     let client = ADAPTER.replace("[check]\nworkload = 'set'", "rate = 10\n[check]\nmodel = 'kv'");
     let script = r#"while read -r line; do echo "$line" >&2; echo '{"type":"fail"}'; done"#;
-    let toml = format!("deadline = '1s'\n{NODE}count = 3\n{client}\n[faults]\nkinds = ['pauses']");
+    let toml = format!(
+        "deadline = '1s'\n{NODE}count = 3\n{client}\n[faults]\nkinds = ['pauses']\nafter = '0s'\n[conditions]\nload = 'steady'\ncancellation = 'off'"
+    );
     let Some(folder) = story(&toml, script) else { return };
     for seed in 0..3 {
         let ran = call(folder.path(), &format!("run s.toml --seed {seed} --logs --strategy rotation"));

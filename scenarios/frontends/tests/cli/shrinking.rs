@@ -38,10 +38,10 @@ fn small() {
     let folder = tempfile::tempdir().unwrap();
     let report = shrunk(folder.path(), FAILS);
     assert!(report["before"].as_str().unwrap().contains("two extra servers"), "{report}");
-    assert_eq!(report["after"], "one crash, two clients, three operations", "{report}");
+    assert_eq!(report["after"], "one crash, one client, nine operations", "{report}");
     assert_eq!((&report["faults"], &report["finished"]), (&1.into(), &true.into()), "{report}");
     let said = call(folder.path(), "replay min.json").code(1).stdout("VIOLATED: the count never goes back");
-    assert!(said.out.contains("shrunk to: one crash, two clients, three operations"), "{}", said.out);
+    assert!(said.out.contains("shrunk to: one crash, one client, nine operations"), "{}", said.out);
     assert_eq!(said.err, "", "no warning about a difference");
 }
 
@@ -88,17 +88,17 @@ fn minimal() {
         serde_json::from_str(&fs::read_to_string(folder.path().join("min.json")).unwrap()).unwrap();
     let points = file["overrides"]["points"].as_object().unwrap();
     let mut taken = 0;
-    for (stream, indices) in points {
+    // The faults come from the script, whatever their streams say.
+    for (stream, indices) in points.iter().filter(|(stream, _)| !stream.starts_with("weather/")) {
         for index in indices.as_object().unwrap().keys() {
             let mut less = file.clone();
-            less.as_object_mut().unwrap().remove("expected");
             less["overrides"]["points"][stream][index] = 0.into();
             fs::write(folder.path().join("less.json"), less.to_string()).unwrap();
-            call(folder.path(), "replay less.json").code(0);
+            call(folder.path(), "run less.json").stderr("lacks the failure of its finding");
             taken += 1;
         }
     }
-    assert!(taken >= 4, "one crash, and two clients or their steps: {points:?}");
+    assert!(taken >= 4, "one client and its steps: {points:?}");
 }
 
 /// Runs a command with changed code under test.
@@ -229,7 +229,7 @@ fn death() {
         .code(1)
         .stdout("ABORT")
         .stdout("shrunk to: one crash, one operation");
-    call(folder.path(), "explain --when min.json").code(64).stderr("it ended its process");
+    call(folder.path(), "explain min.json").code(64).stderr("it ended its process");
 }
 
 fn budget() {

@@ -56,7 +56,7 @@ fn restart_covers_no_programming_error() {
     let node = "[[node]]\nname = 'app'\nrun = 'sh c.sh'\nrestart = '1s'";
     let script = |error| format!("[ -e once ] && exec sleep 999; touch once; echo '{error}' >&2; exit 1");
     let Some(ran) = run(node, &script("TypeError: x is null")) else { return };
-    ran.code(0);
+    ran.code(1);
     let toml = format!("application = 'app'\n{node}");
     run(&toml, &script("TypeError: x is null")).unwrap().code(1).stdout("TypeError");
     run(&toml, &script("ConnectionError: refused")).unwrap().code(0);
@@ -134,20 +134,10 @@ fn a_bystander_changes_no_identity() {
         .map(|worker| result(worker, "none")["identities"].to_string());
     assert_eq!(BTreeSet::from_iter(&alone).len(), alone.len(), "{alone:?}");
     assert_eq!(result("hangs", "thread")["identities"].to_string(), alone[0]);
-    let mut exit = result("exits", "thread")["identities"][0].take();
-    assert_eq!(
-        exit.as_object_mut().unwrap().remove("superseded").unwrap()["message"],
-        "ValueError: bad request"
-    );
-    assert_eq!(exit, result("exits", "none")["identities"][0]);
-    for [bystander, former] in [
-        ["thread", "an exception has ended a thread of app"],
-        ["pool", "an exception has ended a thread of app"],
-        ["idle", "app waits on a half-open connection"],
-    ] {
+    assert_eq!(result("exits", "thread")["identities"], result("exits", "none")["identities"]);
+    for bystander in ["thread", "pool", "idle"] {
         let result = result("quits", bystander);
         assert_eq!(result["identities"].to_string(), alone[1], "{bystander}");
-        assert_eq!(result["failures"][0]["former"]["context"], former);
         assert!(result["clues"][0]["what"].as_str().unwrap().contains("TAKE jobs"), "{result}");
     }
 }

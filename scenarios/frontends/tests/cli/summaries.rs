@@ -39,7 +39,7 @@ fn assert_snapshot(ran: &Finished, snapshot: &[&str]) {
 }
 
 fn of_a_pass() {
-    let Some(folder) = story(&format!("edition = 2\n{CLIENT}[faults]\nkinds = []"), "true") else { return };
+    let Some(folder) = story(&format!("{CLIENT}[faults]\nkinds = []"), "true") else { return };
     for seeds in [2, 40] {
         let ran = call(folder.path(), &format!("fuzz s.toml --from 5 --seeds {seeds} --junit r.xml")).code(0);
         assert_snapshot(

@@ -1,4 +1,4 @@
-//! Results name the program's own error first, and edition 3 lets no failure escape.
+//! Results name the program's own error first, and no failure escapes.
 
 use std::fs;
 
@@ -11,7 +11,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("telling_errors::a_final_read_names_its_error", a_final_read_names_its_error),
     ("telling_errors::a_rare_error_precedes_timeouts", a_rare_error_precedes_timeouts),
     ("telling_errors::a_missing_program_needs_readable", a_missing_program_needs_readable),
-    ("telling_errors::a_restart_hides_no_defect_in_edition_3", a_restart_hides_no_defect_in_edition_3),
+    ("telling_errors::a_restart_hides_no_defect", a_restart_hides_no_defect),
     ("telling_errors::logs_show_faults_and_phases", logs_show_faults_and_phases),
     ("telling_errors::the_rehearsal_shows_a_late_crash", the_rehearsal_shows_a_late_crash),
 ];
@@ -70,7 +70,7 @@ fn a_missing_program_needs_readable() {
     assert!(with == without && !with[0].is_null(), "{with:?} {without:?}");
 }
 
-fn a_restart_hides_no_defect_in_edition_3() {
+fn a_restart_hides_no_defect() {
     let client = "[[client]]\nname = 'c'\nrun = 'sleep 5'\n";
     let abort = "kill -ABRT $$";
     let assertion = "echo AssertionError: lost >&2; exit 1";
@@ -81,9 +81,7 @@ fn a_restart_hides_no_defect_in_edition_3() {
         let by_policy = format!("echo up; test -e ran && exec sleep 999; : >ran; {defect}");
         for (keys, script) in [("", by_script), ("restart = '100ms'\n", by_policy)] {
             let toml = format!("{NODE}{keys}{client}");
-            let Some(earlier) = run(&toml, &script) else { return };
-            assert_eq!(earlier.code(0).out.contains("`edition = 3`"), code == 1);
-            run(&format!("edition = 3\n{toml}"), &script).map(|ran| ran.code(code));
+            run(&toml, &script).map(|ran| ran.code(code));
         }
     }
 }

@@ -88,13 +88,13 @@ fn fault(kind: &str) -> String {
 }
 
 fn only_a_fault_that_took_effect_explains_an_exit() {
-    let fails_later = "[ $(date +%S) -ge 2 ] && kill -SEGV $$; sleep 999";
+    let fails_later = "[ $(date +%S) -ge 2 ] && kill -ABRT $$; sleep 999";
     let with_data = format!("[ -e data ] || seq 99 >data; {fails_later}");
     for kind in ["bit-rot", "truncations", "wipes"] {
         let toml = |count: u32| format!("{SCRIPT_NODE}count = {count}\n{}", fault(kind));
         let Some(ran) = run(&toml(3), fails_later) else { return };
-        ran.code(1).stdout("n1 ended by itself with signal 11");
-        run(&toml(3), &with_data).unwrap().code(0).stdout("(SIGSEGV) after a fault had destroyed its data");
+        ran.code(1).stdout("n1 ended by itself with signal 6");
+        run(&toml(3), &with_data).unwrap().code(0).stdout("(SIGABRT) after a fault had destroyed its data");
         run(&toml(1), &with_data).unwrap().code(3).stdout("n stopped working after faults");
         let audit = "[[client]]\nname = 'audit'\nphase = 'final'\non = 'n1'\nrun = ['false']";
         run(&(toml(3) + audit), &with_data).unwrap().code(3).stdout("audit did not run");
@@ -131,7 +131,7 @@ fn jobs_and_supervised_exits_are_no_false_alarms() {
         ("job = true", "sleep 999", 2, "n has not finished"),
         (client, "echo up; sleep 2.9", 0, "ok after"),
         ("restart = '1s'", "sleep 2", 0, "exit code 0 and was restarted"),
-        ("restart = '1s'", "mkdir once && kill -ABRT $$; sleep 999", 0, "(SIGABRT) and was restarted"),
+        ("restart = '1s'", "mkdir once && kill -ABRT $$; sleep 999", 1, "signal 6 (SIGABRT)"),
         ("restart = '5s'", "[ $(date +%S) -ge 30 ] && sleep 999", 0, "(6 times)"),
     ] {
         run(&format!("{NODE}{SCRIPT_NODE}{keys}"), script).map(|ran| ran.code(code).stdout(expected));
@@ -204,6 +204,6 @@ fn a_slow_run_keeps_its_trace_and_names_the_option() {
 
 fn a_stall_quotes_clients_and_servers() {
     let toml = format!("deadline = '2s'\n[[node]]\nname = 'n'\nrun = ['sh', 'c.sh']\n{CLIENT}");
-    let Some(ran) = run(&toml, "echo certificate is not yet valid; sleep 9") else { return };
+    let Some(ran) = run(&toml, "echo certificate is not yet valid; sleep 99") else { return };
     ran.code(2).stdout("| c: certificate").stdout("| n: certificate").stdout("date = ");
 }

@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
-"""Runs the programs in suites/ and writes their output to captured/: capture.py RELEASED [SUITE...]
+"""Runs the programs in suites/ and writes their output to captured/: capture.py [SUITE...]
 
-RELEASED is the `stormglass` command of version 0.2.1, whose ids are recorded too. Each bug runs twice, the second
+Each bug runs twice, the second
 time with another value and with its lines moved. It needs pytest, Go, Java, Node, the crate anyhow in cargo's cache,
 and NODE_PATH set to a node_modules folder with Jest and Mocha.
 """
 
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -59,17 +58,6 @@ dependencies.anyhow = "1"
 """
 
 
-def released_ids(out: str, err: str, code: int) -> list[str]:
-    """Returns the ids that the released command gives to a client with this output."""
-    with tempfile.TemporaryDirectory() as folder:
-        story = f"[[client]]\nname = 'app'\nrun = ['sh', '-c', 'cat out; cat err >&2; exit {code}']\n"
-        for name, text in {"out": out, "err": err, "s.toml": story + "files = { out = 'out', err = 'err' }"}.items():
-            Path(folder, name).write_text(text)
-        command = [sys.argv[1], *"fuzz s.toml --from 1 --seeds 1 --jobs 1".split()]
-        summary = subprocess.run(command, cwd=folder, capture_output=True, text=True).stdout
-        return sorted(set(re.findall(r" id ([0-9a-f]{10})", summary)))
-
-
 def capture(suite: Suite, value: int, moved: int, folder: str) -> str:
     """Returns a heading for each bug, followed by its lines, each after the number of its stream."""
     shutil.copytree(HERE / "suites", folder, dirs_exist_ok=True)
@@ -89,13 +77,13 @@ def capture(suite: Suite, value: int, moved: int, folder: str) -> str:
             .replace(f"{Path.home()}/", "~/")
             for it in (ran.stdout, ran.stderr)
         )
-        text += f"$ {bug} {moved} {ran.returncode} {' '.join(released_ids(out, err, ran.returncode))}\n"
+        text += f"$ {bug} {moved} {ran.returncode}\n"
         for stream, lines in enumerate([out, err], 1):
             text += "".join(f"{stream}|{line}\n" for line in lines.splitlines())
     return text
 
 
-for name in sys.argv[2:] or SUITES:
+for name in sys.argv[1:] or SUITES:
     with tempfile.TemporaryDirectory() as first, tempfile.TemporaryDirectory() as second:
         both = capture(SUITES[name], 17, 0, first) + capture(SUITES[name], 4204, 7, second)
     (HERE / "captured" / f"{name}.txt").write_text(both)

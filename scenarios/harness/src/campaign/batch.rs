@@ -35,13 +35,10 @@ impl Pool {
 
     /// Runs a request and returns every random decision that it made, even if it ended its process.
     pub(crate) fn record(&mut self, request: RunRequest) -> Result<(RunResult, Vec<Decision>), CommandError> {
-        let story = request.story.replace('/', ".");
-        let name = format!("stormglass-{}-{story}-{}.json", std::process::id(), request.seed);
-        let file = std::env::temp_dir().join(name);
-        let outcome = self.run_all(vec![RunRequest { decisions: Some(file.clone()), ..request }])?.remove(0);
-        let decisions = read_decisions(&file);
-        _ = std::fs::remove_file(&file);
-        Ok((outcome, decisions?))
+        let file = tempfile::NamedTempFile::new()?.into_temp_path();
+        let outcome =
+            self.run_all(vec![RunRequest { decisions: Some(file.to_path_buf()), ..request }])?.remove(0);
+        Ok((outcome, read_decisions(&file)?))
     }
 }
 

@@ -5,9 +5,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::tally::known::is_same_story;
-use super::{Attachments, Campaign, FixStatus, KnownFailures, Pool, SavedRun, Shard, TimeBudget, verify};
+use super::{
+    Attachments, Campaign, FixStatus, KnownFailures, Pool, SavedRun, Shard, TimeBudget, measure_recorded,
+    stored_rate, verify,
+};
 use crate::outcome::{Failure, names_story_file};
 use crate::run::Catalog;
+use crate::run::inputs::{self, TrustedStories};
 use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::{CommandError, counted, print_wrapped_note};
@@ -189,13 +193,21 @@ fn try_similar_runs(
     stories: &Catalog,
     pool: &mut Pool,
 ) -> Result<FixStatus, CommandError> {
-    let Attachments { reproduction, programs, .. } = Attachments::read(path);
-    // `None` lets the stored reproduction rate decide how many runs must pass, and `drop` discards the progress notes.
-    let status = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
-    let has_same_programs = programs.is_some() && programs.as_ref() == stories.hashes(&finding.story);
-    // An old finding that did not record its faults may pass only because they differ now. If the programs are the
-    // same, that shows no fix, so `into_unchanged` makes the status undecided.
-    Ok(if finding.lacks_scripts() && has_same_programs { status.into_unchanged() } else { status })
+    let programs = Attachments::read(path).programs;
+    // With the same programs, a pass shows only that this build simulates other runs than the one that saved it.
+    let is_only_upgraded = !finding.is_of_this_build()
+        && finding.profile().is_loaded_from_file()
+        && (programs.is_none() || programs.as_ref() == stories.hashes(&finding.story));
+    let mut measured = None;
+    if !finding.is_of_this_build() && !is_only_upgraded {
+        // The recorded story came with the finding, so it may run commands on the host only if the user has it too.
+        let trust = TrustedStories::of_finding(path, Path::new(&finding.story));
+        measured = inputs::with_trust(trust, || measure_recorded(path, || pool.another(), SEARCH_TIME))?;
+    }
+    let baseline = measured.unwrap_or_else(|| stored_rate(finding, path));
+    // `None` lets the baseline decide how many runs must pass, and `drop` discards the progress notes.
+    let status = verify(finding, &baseline, None, pool, SEARCH_TIME, &drop)?;
+    Ok(if is_only_upgraded { status.into_unchanged() } else { status })
 }
 
 /// Makes the runs of a finding continue past the failures in `known`, except for the finding's own. If `known` lists

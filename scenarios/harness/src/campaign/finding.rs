@@ -9,12 +9,13 @@ use stormglass_sim::Schedule;
 use stormglass_sim::chance::Overrides;
 
 use super::environment::EnvironmentHashes;
+use super::reproduction::REVISION;
+use super::stored::FINDING_FORMAT;
 use super::{Reproduction, RunRequest, build};
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Tolerance, is_default};
 use crate::run::Catalog;
-use crate::run::inputs::{self, InputStore};
+use crate::run::inputs::{self, InputStore, Manifest};
 use crate::support::inputs::Hashes;
-use crate::support::versions::{self, FINDING_FORMAT, FormatSwitches};
 use crate::support::{LIKELY_CAUSE, print_note};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
@@ -72,6 +73,9 @@ pub(crate) struct Attachments {
     pub(crate) inputs: Option<String>,
     #[serde(default, skip_serializing_if = "Reproduction::is_unmeasured")]
     pub(crate) reproduction: Reproduction,
+    /// The [`REVISION`] of the simulation. Findings before format 10 name none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) revision: Option<u32>,
     /// The environment variables of the run, if all its code is in the test program.
     #[serde(skip_serializing_if = "Option::is_none")]
     environment: Option<EnvironmentHashes>,
@@ -92,7 +96,7 @@ impl SavedRun {
             outcome.rules.scripts.clear();
         }
         Self {
-            format: outcome.rules.format,
+            format: FINDING_FORMAT,
             stormglass: build().into(),
             story: outcome.story.clone(),
             seed: outcome.seed,
@@ -134,7 +138,7 @@ impl SavedRun {
             request.rules = run.rules.clone();
             request.role_counts = run.known_role_counts();
         }
-        self.apply_format(&mut request);
+        self.migrate(&mut request);
         request
     }
 
@@ -149,16 +153,13 @@ impl SavedRun {
         self.failures().into_iter().any(Failure::is_of_system)
     }
 
-    /// Returns whether its faults were random, and its format has no scripts that would repeat them.
-    pub(crate) fn lacks_scripts(&self) -> bool {
-        !FormatSwitches::of(self.format).has_fault_scripts
-            && self.is_of_system_failure()
-            && self.expected.as_ref().is_some_and(|run| run.scripts.is_empty() && !run.weather.is_empty())
+    pub(crate) fn is_of_this_build(&self) -> bool {
+        self.stormglass == build()
     }
 
     /// Returns whether this program saved the finding, and contains all code that it ran.
     pub(super) fn is_of_this_program(&self) -> bool {
-        self.stormglass == build() && self.profile() == StoryKind::Linked
+        self.is_of_this_build() && self.profile() == StoryKind::Linked
     }
 
     /// Returns a message if the replay `outcome` lacks the failure although this same build saved the finding at
@@ -206,9 +207,8 @@ impl SavedRun {
     /// Returns whether the run ended like the recorded one. For another build only the times are compared,
     /// since digests cover texts that may have changed.
     pub(crate) fn ends_like(&self, outcome: &RunResult) -> bool {
-        let is_same_build = self.stormglass == build();
         self.expected.as_ref().is_some_and(|expected| {
-            expected.at_ns == outcome.at_ns && (!is_same_build || expected.digest == outcome.digest)
+            expected.at_ns == outcome.at_ns && (!self.is_of_this_build() || expected.digest == outcome.digest)
         })
     }
 
@@ -222,7 +222,9 @@ impl SavedRun {
         if let Some(attachments) = &mut attachments {
             attachments.environment = self.is_of_this_program().then(EnvironmentHashes::current);
         }
-        let stored = FindingFile { finding: self, attachments: attachments.unwrap_or_default() };
+        let revision = self.is_of_this_build().then_some(REVISION);
+        let attachments = Attachments { revision, ..attachments.unwrap_or_default() };
+        let stored = FindingFile { finding: self, attachments };
         Ok(crate::support::pretty(&stored)?.into_bytes())
     }
 
@@ -251,13 +253,25 @@ impl SavedRun {
                 Err(error) => print_note(format!("{}: its inputs are not recorded: {error}", path.display())),
             }
         }
-        self.text(Some(Attachments { programs, inputs, reproduction, environment: None }))
+        self.text(Some(Attachments { programs, inputs, reproduction, ..Attachments::default() }))
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.
     pub fn load(path: &Path) -> Result<Self, String> {
         read_finding(path)
     }
+}
+
+/// Returns the manifest of a finding, if this host can replay its recording.
+pub(crate) fn replayable_manifest(finding: &Path) -> Option<Manifest> {
+    let manifest = manifest_of(finding).ok()??;
+    (manifest.check_architecture().is_ok() && manifest.verify().is_ok()).then_some(manifest)
+}
+
+/// Reads the manifest of a finding; `None` if it names none, or the store lacks it.
+pub fn manifest_of(finding: &Path) -> io::Result<Option<Manifest>> {
+    let Some(hash) = Attachments::read(finding).inputs else { return Ok(None) };
+    InputStore::next_to(finding)?.manifest(&hash)
 }
 
 /// Returns the name of a finding's file, as the public `Finding::file_name` describes it.
@@ -283,7 +297,7 @@ fn parse_finding<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     let format = value.get("format").and_then(serde_json::Value::as_u64);
     let format =
         format.ok_or("not a replay file: its `format` is missing; `fuzz` writes them into findings/")?;
-    if !versions::is_readable(format) {
+    if !(1..=FINDING_FORMAT.into()).contains(&format) {
         let advice = "replay it with the version of Stormglass that wrote it";
         return Err(format!("format {format}, this version reads format 1 to {FINDING_FORMAT}; {advice}"));
     }

@@ -140,8 +140,7 @@ impl WorkerForks {
 
     /// Makes a [trial](ExecutionMode::Trial). Its output is dropped if it needs threads, since the next run repeats it.
     fn trial(&mut self, request: &RunRequest) -> RunResult {
-        // Findings of earlier formats always make the trial.
-        if request.rules.switches().skips_futile_trials && self.begins_on_threads(&request.story) {
+        if self.begins_on_threads(&request.story) {
             let violation =
                 Violation::new("refused", "the trial begins", "the story's first step needs threads");
             return mode::ask_for_threads(request.lost(Verdict::Broken, violation));

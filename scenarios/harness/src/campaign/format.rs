@@ -1,4 +1,4 @@
-//! The format number of a campaign's result and state files. That of findings is in `support/versions.rs`.
+//! The format number of a campaign's result and state files. That of findings is in `campaign/stored/mod.rs`.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;

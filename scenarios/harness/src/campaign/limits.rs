@@ -18,7 +18,7 @@ pub fn cores() -> usize {
 pub struct Limits {
     /// Maximum CPU time of one run; the limit on real time is ten times this [default: the story's own
     /// limit, or else 30s, and 2m for a story file]
-    #[arg(long = "cpu-limit", visible_alias = "timeout", alias = "patience", value_name = "TIME", value_parser = duration)]
+    #[arg(long = "cpu-limit", visible_alias = "timeout", value_name = "TIME", value_parser = duration)]
     #[arg(help_heading = HEADING, hide_short_help = true)]
     pub(crate) timeout: Option<Duration>,
     /// Memory limit of a worker process, and of each node that runs an executable

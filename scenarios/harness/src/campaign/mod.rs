@@ -7,7 +7,6 @@ mod admission;
 pub(crate) mod batch;
 mod blocks;
 mod budget;
-pub(crate) mod compat;
 mod corpus;
 mod environment;
 mod exit_status;
@@ -32,6 +31,7 @@ mod runs;
 mod schedules;
 mod shard;
 mod state;
+pub(crate) mod stored;
 pub(crate) mod tally;
 mod timer;
 mod verify;
@@ -54,7 +54,8 @@ pub(crate) use budget::BudgetClock;
 pub use budget::TimeBudget;
 use corpus::Corpus;
 pub(crate) use corpus::{SEARCH_TIME, continue_past_known, story_near, unused_streams};
-pub(crate) use finding::{Attachments, SavedRun, file_name, read_finding};
+pub use finding::manifest_of;
+pub(crate) use finding::{Attachments, SavedRun, file_name, read_finding, replayable_manifest};
 pub(crate) use first_run::FirstRun;
 pub(crate) use job_array::shard_of_environment;
 pub use limits::{Limits, Workers, cores};
@@ -73,7 +74,9 @@ pub(crate) use shard::{Shard, shard};
 use state::CampaignState;
 pub(crate) use tally::{FailureReport, Rejection, StoryTally};
 pub(crate) use timer::{TimeSpent, Timer};
-pub(crate) use verify::{FixStatus, OnExt4, SimilarRuns, measure, verify};
+pub(crate) use verify::{
+    FixStatus, OnExt4, SimilarRuns, has_same_simulator, measure, measure_recorded, stored_rate, verify,
+};
 pub(crate) use worker::serve;
 
 #[doc(hidden)]

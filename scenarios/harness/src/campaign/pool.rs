@@ -85,6 +85,11 @@ impl Limits {
 }
 
 impl Pool {
+    /// Creates a pool with the same limits, and workers of its own.
+    pub(super) fn another(&self) -> Pool {
+        self.limits.pool(self.max_workers)
+    }
+
     /// Shows the output of the code under test on stderr.
     pub(crate) fn with_output(self) -> Pool {
         Pool { shows_output: true, ..self }

@@ -34,8 +34,7 @@ pub(super) fn command(program: &Path, limits: Limits) -> Command {
     // Begin with the words that this program needs before a subcommand of Stormglass, if any.
     let mut arguments = crate::support::prefix::prefix().to_vec();
     arguments.extend(["worker".into(), format!("--memory={}", limits.memory).into()]);
-    // `--patience` is the former name of `--cpu-limit`. The worker may be an older build that knows only this name.
-    arguments.extend(limits.timeout.map(|time| format!("--patience={}ms", time.as_millis().max(1)).into()));
+    arguments.extend(limits.timeout.map(|time| format!("--cpu-limit={}ms", time.as_millis().max(1)).into()));
     if limits.any_addresses {
         arguments.push("--any-addresses".into());
     }

@@ -48,8 +48,6 @@ impl FromStr for Schedules {
     fn from_str(text: &str) -> Result<Schedules, String> {
         match text {
             "portfolio" => Ok(Schedules::Portfolio),
-            // Earlier versions had coverage-guided campaigns. Their name is still accepted.
-            "guided" => Ok(Schedules::One(Schedule::PctCp(3))),
             _ => text.parse().map(Schedules::One).map_err(|error| {
                 format!("{error}; or `portfolio`, a share of the seeds for each of several")
             }),
@@ -61,7 +59,12 @@ impl TryFrom<String> for Schedules {
     type Error = String;
 
     fn try_from(text: String) -> Result<Schedules, String> {
-        text.parse()
+        // Stored results may name schedules that no longer exist.
+        match &*text {
+            "portfolio" => Ok(Schedules::Portfolio),
+            "guided" => Ok(Schedules::One(Schedule::PctCp(3))),
+            _ => Schedule::try_from(text).map(Schedules::One).map_err(|error| error.to_string()),
+        }
     }
 }
 
@@ -97,6 +100,7 @@ mod tests {
         for name in ["portfolio", "pos", "pctcp3"] {
             assert_eq!(name.parse::<Schedules>().unwrap().to_string(), name);
         }
-        assert_eq!("guided".parse(), Ok(Schedules::One(Schedule::PctCp(3))));
+        assert!("guided".parse::<Schedules>().is_err());
+        assert_eq!(String::from("guided").try_into(), Ok(Schedules::One(Schedule::PctCp(3))));
     }
 }

@@ -205,7 +205,7 @@ fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>)
         }
     };
     let attempt_in = |mode| attempt(story, request, mode);
-    if let Some(fork) = mode::first_fork(story, request) {
+    if let Some(fork) = mode::first_fork(story) {
         return match forks {
             Some(forks) => forks.run(request, fork),
             None if guard::is_fork() => attempt_in(ExecutionMode::Threads).outcome,

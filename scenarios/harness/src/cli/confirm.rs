@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::{Decision, DecisionKind, Overrides};
 use stormglass_sim::{Schedule, World};
 
-use super::subject::replayable_manifest;
 use crate::Story;
+use crate::campaign::replayable_manifest;
 use crate::campaign::{Limits, RunRequest, SavedRun};
 use crate::faults::AppliedFault;
 use crate::outcome::{RunResult, Tolerance};

@@ -208,8 +208,7 @@ impl DebugCommand {
     /// Makes the run that gdb watches.
     fn run_here(&self, stories: &Catalog, request: &RunRequest, on_threads: bool) -> CommandResult {
         let story = select::story(stories, &request.story)?;
-        let has_threads =
-            on_threads || matches!(mode::first_fork(story, request), Some(run::ForkMode::Threads));
+        let has_threads = on_threads || matches!(mode::first_fork(story), Some(run::ForkMode::Threads));
         let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
         let at = self.at.unwrap_or_default();
         if self.has_stop_point() {

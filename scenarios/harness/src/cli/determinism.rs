@@ -44,7 +44,7 @@ pub(crate) struct DeterminismCommand {
     #[arg(long, value_name = "NAMES", hide_short_help = true)]
     strategy: Option<StrategyMix>,
     /// Make the second run with another build of this program, such as one for another platform; may be repeated
-    #[arg(long, alias = "beside", value_name = "PROGRAM")]
+    #[arg(long, value_name = "PROGRAM")]
     against: Vec<PathBuf>,
     /// Folder for the two traces of a run that differs
     #[arg(long, value_name = "DIR", default_value = "findings")]

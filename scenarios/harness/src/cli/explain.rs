@@ -28,9 +28,6 @@ use crate::support::{
 pub(crate) struct ExplainCommand {
     #[command(flatten)]
     run: RunArgs,
-    /// Has no effect; accepted for older scripts
-    #[arg(long, hide = true)]
-    when: bool,
     /// Number of moments at which the probability of the failure is estimated
     #[arg(long, value_name = "N", default_value_t = 24, value_parser = clap::value_parser!(u64).range(1..=1000))]
     moments: u64,

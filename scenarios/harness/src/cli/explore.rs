@@ -30,7 +30,7 @@ pub(crate) struct ExploreCommand {
     #[command(flatten)]
     name: RunName,
     /// Maximum number of runs
-    #[arg(long, alias = "most", value_name = "RUNS", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "RUNS", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
     budget: u64,
     /// Folder for the finding, if an order fails
     #[arg(long, value_name = "DIR", default_value = "findings")]

@@ -10,15 +10,15 @@ use clap::Args;
 use serde::Serialize;
 
 use super::progress::Progress;
-use super::subject::{InputSource, replayable_manifest};
+use super::subject::InputSource;
 use crate::campaign::{
-    Attachments, BudgetClock, FixStatus, Reproduction, SavedRun, TimeBudget, Workers, measure, verify,
+    BudgetClock, FixStatus, SavedRun, TimeBudget, Workers, measure, measure_recorded, stored_rate, verify,
     write_atomically,
 };
 use crate::outcome::{Failure, RunResult, Verdict};
 use crate::report;
-use crate::run::{Catalog, inputs};
-use crate::support::{CommandError, CommandResult, duration, print_note, shell_word};
+use crate::run::Catalog;
+use crate::support::{CommandResult, duration, print_note, shell_word};
 
 /// A stored old rate based on fewer failures than this is measured again, if possible.
 const FEW_FAILURES: u64 = 3;
@@ -74,11 +74,18 @@ impl FixSearch {
         let pool = &mut workers.pool();
         let clock = BudgetClock::start(pool);
         let progress = Progress::searching();
-        let mut old_rate = Attachments::read(path).reproduction;
-        if old_rate.failed < FEW_FAILURES && self.tries.is_none() && source.recording.is_none() {
+        let mut old_rate = stored_rate(finding, path);
+        // Whatever another build has measured, this one may not find the failure at all.
+        let is_upgraded = !finding.is_of_this_build() && !is_only_upgraded(finding, source);
+        let is_vague = old_rate.failed < FEW_FAILURES && self.tries.is_none();
+        let mut measured = None;
+        if (is_upgraded || is_vague) && source.recording.is_none() {
             progress.message("measuring how often the recorded programs fail".to_owned());
-            let measured = measure_recorded(path, workers, time.map(|total| total / 3))?;
-            old_rate = measured.filter(|rate| rate.tries > old_rate.tries).unwrap_or(old_rate);
+            measured = measure_recorded(path, || workers.pool(), time.map(|total| total / 3))?;
+            old_rate = measured
+                .clone()
+                .filter(|rate| is_upgraded || rate.tries > old_rate.tries)
+                .unwrap_or(old_rate);
         }
         progress.message("searching around the finding".to_owned());
         let show = |text| progress.message(text);
@@ -87,9 +94,11 @@ impl FixSearch {
             let rest = clock.left(self.time.map_or(PLAIN_SEEDS_UNTIL, TimeBudget::Real));
             answer = answer.after_plain_seeds(finding, pool, rest, &show)?;
         }
-        if may_have_lost_its_faults(finding, source) {
+        if is_only_upgraded(finding, source) {
             // Passing runs prove no fix here, so they give the status `Unchanged`.
             answer = answer.into_unchanged();
+        } else if is_upgraded {
+            answer = answer.given_original(measured.as_ref());
         }
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
         let Some(new_finding) = answer.finding() else {
@@ -110,18 +119,10 @@ impl FixSearch {
     }
 }
 
-/// Returns whether an old finding that does not store its faults is replayed with unchanged programs. A pass then shows
-/// only that this version plans different faults, not that the bug is fixed.
-pub(super) fn may_have_lost_its_faults(finding: &SavedRun, source: &InputSource) -> bool {
-    finding.lacks_scripts() && finding.profile().is_loaded_from_file() && !source.has_other_inputs
-}
-
-/// Measures a finding's old rate with the programs recorded with it, if this host can replay them.
-fn measure_recorded(path: &Path, workers: Workers, time: TimeBudget) -> CommandResult<Option<Reproduction>> {
-    let Some(manifest) = replayable_manifest(path) else { return Ok(None) };
-    let original = SavedRun::load(path).map_err(CommandError::Usage)?;
-    inputs::with_recorded(manifest, || measure(&original, &mut workers.pool(), UNLIMITED_RUNS, time))?
-        .map(Some)
+/// Returns whether another build has saved the finding, and its programs are unchanged. A pass then shows only that this
+/// build simulates other runs, not that the bug is fixed.
+pub(super) fn is_only_upgraded(finding: &SavedRun, source: &InputSource) -> bool {
+    !finding.is_of_this_build() && finding.profile().is_loaded_from_file() && !source.has_other_inputs
 }
 
 impl Verification {
@@ -134,7 +135,8 @@ impl Verification {
             FixStatus::NotSeen { .. } => Verdict::Holds,
             FixStatus::FailsDifferently { .. }
             | FixStatus::Undecided { .. }
-            | FixStatus::Unchanged { .. } => Verdict::Undecided,
+            | FixStatus::Unchanged { .. }
+            | FixStatus::NoLongerFound { .. } => Verdict::Undecided,
         };
         let is_new = |failure: &&Failure| failure.verdict.is_failure() && !replayed.rules.knows(failure);
         replayed.failures.iter().filter(is_new).map(|failure| failure.verdict).fold(verdict, Verdict::max)

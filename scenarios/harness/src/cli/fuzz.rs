@@ -250,7 +250,6 @@ impl FuzzCommand {
     fn plan(&self, stories: &Catalog) -> CommandResult<CampaignPlan> {
         let chosen = select::stories(stories, &self.stories)?;
         let chosen = select::with_bug(stories, chosen, self.bug.as_deref())?;
-        select::warn_of_missing_editions(&chosen);
         if self.publish.coverage.is_some() && !stormglass_sim::process::probes::ARE_SUPPORTED {
             return Err(CommandError::usage(
                 "--coverage needs Linux on x86-64; for Rust tests, use `cargo llvm-cov`",

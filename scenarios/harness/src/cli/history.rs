@@ -13,7 +13,7 @@ use crate::support::{CommandError, CommandResult, FileKind, HISTORY_HEADER};
 #[derive(Args)]
 pub(super) struct HistoryExport {
     /// Write the history that the run checks to FILE, for `stormglass check`; - is stdout
-    #[arg(long, alias = "export-history", help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Prefixed(HISTORY_HEADER)))]
+    #[arg(long, help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Prefixed(HISTORY_HEADER)))]
     history: Option<PathBuf>,
 }
 

@@ -227,7 +227,7 @@ impl MutantsCommand {
         command.arg("build").arg(request.to_string()).stdin(Stdio::null()).stderr(Stdio::inherit());
         let output = command.output().map_err(|error| {
             CommandError::usage(format!(
-                "this command needs the program `{BUILDER}` ({error}); in a clone of Stormglass run `cargo install --path mutants`"
+                "this command needs the program `{BUILDER}` ({error}); in a clone of Stormglass run `cargo install --path scenarios/mutants`"
             ))
         })?;
         if !output.status.success() {

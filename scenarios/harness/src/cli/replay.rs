@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde::Serialize;
 
-use super::fix::{FixSearch, Verification, may_have_lost_its_faults};
+use super::fix::{FixSearch, Verification, is_only_upgraded};
 use super::html::{FaultFreeRun, page_of, write_page};
 use super::output::{is_stdout, output_file, output_or};
 use super::run_text::{self, Verbosity, describe};
 use super::second_run::repeats;
 use super::single_run::{OutcomeAndTrace, run_with_logs, run_with_trace, trace_to_file};
 use super::subject::{InputSource, RunArgs, SelectedRun};
-use crate::campaign::{Limits, RunRequest, SavedRun, Workers, build, unused_streams};
+use crate::campaign::{Limits, RunRequest, SavedRun, Workers, has_same_simulator, unused_streams};
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report::titles;
 use crate::run::Catalog;
@@ -197,13 +197,9 @@ impl ReplayedFinding<'_> {
         self.source.recording.is_none() && self.finding.profile() != StoryKind::Linked
     }
 
-    fn is_of_this_build(&self) -> bool {
-        self.finding.stormglass == build()
-    }
-
     /// Returns whether the replay lacks the finding's failure, and the code may have changed.
     fn may_be_fixed(&self) -> bool {
-        (self.uses_host_programs() || !self.is_of_this_build())
+        (self.uses_host_programs() || !self.finding.is_of_this_build())
             && self.finding.is_of_system_failure()
             && !self.finding.is_repeated_by(self.outcome)
             && self.outcome.verdict != Verdict::Broken
@@ -227,7 +223,8 @@ impl ReplayedFinding<'_> {
                 path.display(),
                 finding.schedule
             ));
-            return Ok(INTERNAL);
+            let verdict = if outcome.verdict.is_failure() { outcome.verdict } else { Verdict::Undecided };
+            return Ok(verdict.exit_code());
         }
         // No fix can explain a pass if this same build saved the finding.
         if let Some(why) = finding.why_unexplained(path, outcome)
@@ -236,10 +233,14 @@ impl ReplayedFinding<'_> {
             print_note(format!("undecided: {why}"));
             return Ok(Verdict::Undecided.exit_code());
         }
-        if self.has_stopped_failing() && may_have_lost_its_faults(finding, source) {
+        if self.has_stopped_failing() && is_only_upgraded(finding, source) {
             print_note(
-                "undecided: it no longer fails, but its programs are unchanged;\n    this version plans other faults",
+                "undecided: it no longer fails, but its programs are unchanged;\n    another build of Stormglass has saved it",
             );
+            return Ok(Verdict::Undecided.exit_code());
+        }
+        if self.has_stopped_failing() && !has_same_simulator(finding, path) {
+            print_note("undecided: it no longer fails, but this version of Stormglass simulates other runs");
             return Ok(Verdict::Undecided.exit_code());
         }
         let unused = unused_streams(finding, &mut limits.pool(1))?.join(", ");
@@ -248,7 +249,7 @@ impl ReplayedFinding<'_> {
                 &format!(".\n    The file overrides decisions of {unused}, which the run does not make");
         }
         print_note(difference);
-        let has_changed = source.has_other_inputs || !self.is_of_this_build();
+        let has_changed = source.has_other_inputs || !self.finding.is_of_this_build();
         if outcome.profile.is_loaded_from_file()
             && !has_changed
             && repeats(Workers::with(limits), request, outcome)?
@@ -301,7 +302,7 @@ impl ReplayedFinding<'_> {
         } else {
             return None;
         };
-        let is_same_code = self.is_of_this_build() && has_same_programs;
+        let is_same_code = self.finding.is_of_this_build() && has_same_programs;
         if self.has_stopped_failing() {
             let why = if is_same_code {
                 "although this program wrote the file; either the file or a limit was changed,\n    or the run is not deterministic: \

@@ -6,7 +6,6 @@ use super::{guess, run_name};
 use crate::outcome::names_story_file;
 use crate::run::Catalog;
 use crate::story::Story;
-use crate::story::edition::edition_warning;
 use crate::support::{CommandError, CommandResult, print_note, printable, shell_word};
 
 /// Returns the stories that any of the patterns names, or all of them without a pattern.
@@ -78,13 +77,6 @@ pub(crate) fn story<'a>(all: &'a Catalog, pattern: &str) -> CommandResult<&'a St
             found[0].name(),
             crate::report::command(&format!("list {}", shell_word(pattern)))
         ))),
-    }
-}
-
-/// Prints one warning if some of the stories that are about to run name no edition.
-pub(super) fn warn_of_missing_editions(stories: &[&Story]) {
-    if let Some(warning) = edition_warning(stories) {
-        print_note(format!("warning: {warning}"));
     }
 }
 

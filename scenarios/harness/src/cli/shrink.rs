@@ -12,7 +12,7 @@ use super::progress::Progress;
 use super::run_text::{Verbosity, excerpt_of_trace};
 use super::single_run::{repeat, repeat_with_trace};
 use super::subject::{RunArgs, SelectedRun};
-use crate::campaign::{OnExt4, RunRequest, SavedRun, TimeBudget, Workers, build};
+use crate::campaign::{OnExt4, RunRequest, SavedRun, TimeBudget, Workers};
 use crate::diagnosis::shrink::{
     ExhaustedBudget, Minimality, OtherFailure, ShrinkBudget, ShrinkResult, shrink_and_save,
 };
@@ -252,13 +252,13 @@ impl ShrinkCommand {
         };
         let saved = finding.failures();
         // With the same build and inputs the saved ids are still valid. Otherwise a new run must supply them.
-        if !subject.source.has_other_inputs && finding.stormglass == build() {
+        if !subject.source.has_other_inputs && finding.is_of_this_build() {
             return Ok(saved.into_iter().map(id_of).collect());
         }
         let outcome = rerun()?;
         if !finding.is_repeated_by(&outcome) {
             return Err(CommandError::usage(
-                "the programs have changed, and the run no longer has the finding's failure;\n    `replay` searches for one that does",
+                "the programs or Stormglass have changed, and the run no longer has the finding's failure;\n    `replay` searches for one that does",
             ));
         }
         let was_saved = |now: &&Failure| saved.iter().any(|then| then.recurs_as(now, Tolerance::OtherBuild));

@@ -13,12 +13,12 @@ use stormglass_sim::World;
 use super::run_name::{RunName, RunNameParts};
 use super::single_run::repeat;
 use super::{args, guess, select};
-use crate::campaign::{Attachments, Limits, RunRequest, SavedRun, Schedules, story_near};
+use crate::campaign::{Attachments, Limits, RunRequest, SavedRun, Schedules, manifest_of, story_near};
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, StoryKind, ViolationKind};
 use crate::run::Catalog;
 use crate::run::inputs::changes::{InputChanges, listed};
-use crate::run::inputs::{self, FOLDER, InputStore, Manifest, TrustedStories};
+use crate::run::inputs::{self, FOLDER, Manifest, TrustedStories};
 use crate::run::visit::run_with_retries;
 use crate::story::ThreadPolicy;
 use crate::support::inputs::changed_hashes;
@@ -79,18 +79,6 @@ pub fn is_bundle(path: &Path) -> bool {
     path.is_file() && (path.extension().is_some_and(|it| it == "bundle") || begins_with(path, &GZIP))
 }
 
-/// Returns the manifest of a finding, if this host can replay its recording.
-pub(crate) fn replayable_manifest(finding: &Path) -> Option<Manifest> {
-    let manifest = manifest_of(finding).ok()??;
-    (manifest.check_architecture().is_ok() && manifest.verify().is_ok()).then_some(manifest)
-}
-
-/// Reads the manifest of a finding; `None` if it names none, or the store lacks it.
-pub fn manifest_of(finding: &Path) -> io::Result<Option<Manifest>> {
-    let Some(hash) = Attachments::read(finding).inputs else { return Ok(None) };
-    InputStore::next_to(finding)?.manifest(&hash)
-}
-
 /// Describes the finding in a file by its run and the version that wrote it.
 pub fn describe_finding(path: &Path) -> CommandResult<String> {
     let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
@@ -115,10 +103,6 @@ impl RunArgs {
                 let story =
                     select::story(stories, &story).map_err(|error| self.explain_unknown_story(error))?;
                 let seed = seed.or(default_seed).ok_or_else(|| self.name.missing_seed_error())?;
-                // The commands without a default seed only examine an earlier run, which has warned already.
-                if default_seed.is_some() {
-                    select::warn_of_missing_editions(&[story]);
-                }
                 let request = RunRequest::new(story.name(), seed, bug.as_deref());
                 SelectedRun { request, file: None, source: InputSource::default() }
             }

@@ -68,8 +68,7 @@ impl Cluster {
         count: u64,
         open: impl AsyncFn(u64) -> Result<H, OpError> + Send + Sync + 'static,
     ) -> Cluster<Embedded<H>> {
-        let stops_gracefully = self.stage.context().switches().closes_libraries;
-        let (open, library) = (Arc::new(open), Arc::new(Library::new(stops_gracefully)));
+        let (open, library) = (Arc::new(open), Arc::new(Library::new()));
         let (group, shared) = (name.to_owned(), library.clone());
         let mut cluster = self.processes(name, count, move |number| {
             let (open, library, host) = (open.clone(), shared.clone(), format!("{group}{number}"));
@@ -217,9 +216,7 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         let weather = if closes { self.weather.with(Kind::Restarts) } else { self.weather };
         let local = NETWORK_FAULTS.into_iter().fold(weather, Weather::without);
         // If only faults of the network were asked for, they stay, so that the result says that nothing was tested.
-        let omits_network =
-            !has_peers && local.has_faults() && self.stage.context().switches().skips_unused_network;
-        if omits_network { local } else { weather }
+        if !has_peers && local.has_faults() { local } else { weather }
     }
 }
 

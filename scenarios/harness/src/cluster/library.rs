@@ -5,7 +5,6 @@
 )]
 
 use std::collections::BTreeMap;
-use std::future::pending;
 use std::mem::ManuallyDrop;
 use std::pin::pin;
 use std::sync::atomic::AtomicU64;
@@ -38,12 +37,11 @@ pub(super) struct Library<H> {
     inboxes: Mutex<BTreeMap<u64, Arc<CallQueue<H>>>>,
     /// What a graceful stop does with the handle, if it does not just drop it. It may block.
     pub(super) close: OnceLock<CloseHandle<H>>,
-    stops_gracefully: bool,
 }
 
 impl<H: Send + Sync + 'static> Library<H> {
-    pub(super) fn new(stops_gracefully: bool) -> Self {
-        Library { inboxes: Mutex::default(), close: OnceLock::new(), stops_gracefully }
+    pub(super) fn new() -> Self {
+        Library { inboxes: Mutex::default(), close: OnceLock::new() }
     }
 
     /// Calls `act` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
@@ -60,9 +58,7 @@ impl<H: Send + Sync + 'static> Library<H> {
         open: impl Future<Output = Result<H, OpError>>,
     ) -> Result<(), String> {
         // The handler is installed first, so that the signal does not kill the process in the middle of `open`.
-        let stop =
-            if self.stops_gracefully { Either::Left(stop_signal()) } else { Either::Right(pending::<()>()) };
-        let mut stop = pin!(stop);
+        let mut stop = pin!(stop_signal());
         let handle = Arc::new(open.await.map_err(|error| describe("open", error))?);
         let (jobs, mut queue) = mpsc::unbounded_channel::<LibraryCall<H>>();
         self.inboxes(|inboxes| {

@@ -85,7 +85,7 @@ pub struct Remote;
 ///     }
 /// }
 ///
-/// // In a test, this function has the attribute `#[stormglass::story(edition = 3, workers = 2)]`.
+/// // In a test, this function has the attribute `#[stormglass::story(workers = 2)]`.
 /// async fn clients_see_one_copy(stage: Stage) {
 ///     let cluster = stage.cluster().processes("n", 3, serve).weather(Weather::default().max_down(3));
 ///     cluster.run(Workload::kv(), client).await;
@@ -152,7 +152,7 @@ struct ServerGroup {
 }
 
 impl Stage {
-    /// Begins a [cluster test](crate::cluster). The story must have `edition = 2` or later.
+    /// Begins a [cluster test](crate::cluster).
     pub fn cluster(&self) -> Cluster {
         Cluster {
             stage: self.clone(),
@@ -166,9 +166,10 @@ impl Stage {
             leader_line: None,
             invariants: Vec::new(),
             strictness: Strictness {
-                is_strict: self.context().edition().has_strict_defaults,
+                is_strict: true,
                 partial_outages: PartialOutages::Auto,
-                syntax: AdviceSyntax::Rust,
+                // Only a test that is not strict gets advice.
+                syntax: AdviceSyntax::Toml,
             },
             has_static_state: false,
             pending_call: Rc::new(|| None),

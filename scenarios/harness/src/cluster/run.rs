@@ -39,7 +39,7 @@ const ENGINE_OPERATIONS: u64 = 1200;
 /// How long servers are assumed to form their cluster by themselves.
 const FORMING: Duration = Duration::from_secs(1);
 
-/// In edition 3, an unfair schedule may keep a cluster from its first answer only for the `deadline` divided by this. It can
+/// An unfair schedule may keep a cluster from its first answer only for the `deadline` divided by this. It can
 /// delay an election forever, and a whole deadline of that would cost more than the rest of the run.
 const UNFAIR_START_DIVISOR: u32 = 12;
 
@@ -50,9 +50,8 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     functions: UserFunctions<C, Op, Reply>,
 ) {
     let stage = &cluster.stage;
-    // From edition 3 on, written values are long and unique, so that a report can follow them.
-    let is_distinctive = stage.context().edition().has_strict_defaults;
-    let workload = if is_distinctive { workload.distinctive_values() } else { workload };
+    // Written values are long and unique, so that a report can follow them.
+    let workload = workload.distinctive_values();
     let mut test =
         or_end(stage, ClusterTest::new(&cluster, plan(&cluster, &workload), workload.may_block)).await;
     let checks_convergence = cluster.state.is_some();
@@ -106,15 +105,14 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePl
         deadline: cluster.deadline,
         progress: cluster.progress,
         weights: OpWeights::default(),
-        spikes: spikes.map(|limits| limits.for_servers(servers, &cluster.stage)),
+        spikes: spikes.map(|limits| limits.for_servers(servers)),
         // The weaker levels compare the final reads of the clients.
         // With several groups, the first may be a proxy that sends each client to another replica.
         reads_once_per_server: is_plain
             && cluster.groups.len() == 1
             && workload.final_reads.is_none()
             && workload.rules.level == Level::Linearizable
-            && cluster.connections != ConnectionMode::Sessions
-            && cluster.stage.context().switches().shares_final_reads,
+            && cluster.connections != ConnectionMode::Sessions,
         strictness: cluster.strictness,
     }
 }
@@ -169,11 +167,6 @@ struct ClusterTest {
 impl ClusterTest {
     fn new(cluster: &Cluster, plan: PhasePlan, may_block: bool) -> Result<Self, String> {
         let Cluster { stage, groups, pace, leader_line, .. } = cluster;
-        if !stage.context().setup.story.edition.has_cluster_tests {
-            return Err(
-                "a cluster test needs `edition = 2` or later, without which panics and errors of servers pass".into(),
-            );
-        }
         let reachable_servers = groups.first().map(|group| group.nodes.clone()).unwrap_or_default();
         let client_count = cluster.clients.unwrap_or(MIN_CLIENTS.max(reachable_servers.len() as u64));
         if reachable_servers.is_empty() || client_count == 0 {
@@ -182,9 +175,8 @@ impl ClusterTest {
         if pace.pause.is_zero() {
             return Err("the `pause` of clients must not be zero, or virtual time might never pass".into());
         }
-        let edition = stage.context().edition();
-        let mut weather = cluster.declare_actions(&reachable_servers)?.in_edition(edition);
-        if cluster.progress.is_some() && weather.has_defaults && edition.has_all_faults {
+        let mut weather = cluster.declare_actions(&reachable_servers)?;
+        if cluster.progress.is_some() && weather.has_defaults {
             weather = weather.without(Kind::Links);
         }
         let monitor = |invariant: &super::Invariant| match invariant.clone().compile() {
@@ -313,8 +305,7 @@ impl ClusterTest {
             self.stage.context().clients.assign_roles(&self.server_nodes(), &self.client_nodes());
             let mut answered = pin!(maybe_done(join_all(std::mem::take(&mut self.first_answers))));
             let context = self.stage.context();
-            if context.edition().has_all_faults
-                && !is_fair(context.setup.random.get().schedule)
+            if !is_fair(context.setup.random.get().schedule)
                 && timeout(self.unfair_start, &mut answered).await.is_err()
             {
                 self.stage.use_fair_schedule();

@@ -7,8 +7,7 @@ use super::{Cluster, Invariant, PartialOutages};
 use crate::Weather;
 
 impl<A> Cluster<A> {
-    /// Sets the faults. In edition 3, the [default](Weather::default) has every fault that a durable server must
-    /// survive. Before, it has message faults, partitions, crashes and power losses.
+    /// Sets the faults. The [default](Weather::default) has every fault that a durable server must survive.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -49,7 +48,7 @@ impl<A> Cluster<A> {
     }
 
     /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within
-    /// `limit`. The default faults of edition 3 then lack `links`, which may lose or delay any message.
+    /// `limit`. The default faults then lack `links`, which may lose or delay any message.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;
@@ -75,17 +74,10 @@ impl<A> Cluster<A> {
         Cluster { strictness: Strictness { partial_outages, ..self.strictness }, ..self }
     }
 
-    /// Fails on behaviour that is otherwise a warning because a correct system could show it too, such as a server that
-    /// takes no part. Each warning names the method that declares such behaviour as intended.
-    ///
-    /// ```
-    /// # use stormglass_harness::cluster::*;
-    /// # async fn test(cluster: Cluster) {
-    /// let cluster = cluster.strict();
-    /// # }
-    /// ```
+    /// Does nothing, because every cluster test is strict. The released API reference shows this call.
+    #[doc(hidden)]
     pub fn strict(self) -> Self {
-        Cluster { strictness: Strictness { is_strict: true, ..self.strictness }, ..self }
+        self
     }
 
     /// Declares that writes need not change what `converges` returns, as with a list of members.
@@ -106,7 +98,7 @@ impl<A> Cluster<A> {
     /// ```
     /// # use stormglass_harness::cluster::*;
     /// # async fn test(cluster: Cluster) {
-    /// let cluster = cluster.strict().idle("n4");
+    /// let cluster = cluster.idle("n4");
     /// # }
     /// ```
     pub fn idle(mut self, name: &str) -> Self {

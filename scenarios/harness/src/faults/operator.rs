@@ -82,7 +82,7 @@ impl Operator {
         if *since < world.started_at(library) {
             *since = world.now();
         }
-        let is_patient = state.serves_all_stories && state.live_restarts == LiveRestarts::Never;
+        let is_patient = state.live_restarts == LiveRestarts::Never;
         if is_patient && world.now() < *since + LIBRARY_RECOVERY {
             return false;
         }

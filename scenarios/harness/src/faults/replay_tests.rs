@@ -37,7 +37,7 @@ async fn forgetful(stage: Stage) {
 }
 
 fn run(request: &RunRequest) -> RunResult {
-    let story = Story::new("test/forgetful", "it keeps its data", forgetful).edition(2);
+    let story = Story::new("test/forgetful", "it keeps its data", forgetful);
     on_fresh_thread(&story, request, ExecutionMode::Tasks, None).attempt.outcome
 }
 

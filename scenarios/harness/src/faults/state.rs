@@ -77,8 +77,6 @@ pub enum LiveRestarts {
 pub(crate) struct OperatorState {
     /// Whether the story has turned the operator off.
     pub(crate) is_off: bool,
-    /// Whether the edition has an operator for all stories. Before that, only Rust cluster tests have one.
-    pub(crate) serves_all_stories: bool,
     pub(crate) live_restarts: LiveRestarts,
     /// The servers that the operator looks after.
     pub(super) servers: Vec<NodeId>,
@@ -88,13 +86,13 @@ pub(crate) struct OperatorState {
 }
 
 impl OperatorState {
-    pub(crate) fn new(serves_all_stories: bool, live_restarts: LiveRestarts) -> Self {
-        Self { serves_all_stories, live_restarts, ..Self::default() }
+    pub(crate) fn new(live_restarts: LiveRestarts) -> Self {
+        Self { live_restarts, ..Self::default() }
     }
 
     /// Returns whether any server is restarted if a disk error stops it, even one that still runs.
     pub(crate) fn is_on_duty(&self) -> bool {
-        self.serves_all_stories && !self.is_off
+        !self.is_off
     }
 }
 

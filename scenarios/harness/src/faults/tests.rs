@@ -9,7 +9,8 @@ use stormglass_sim::net::UdpSocket;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{Seed, Sim, fs, task};
 
-use crate::story::context::RunContext;
+use crate::outcome::RunOptions;
+use crate::story::context::{RunContext, RunSetup};
 use crate::story::stage::Stage;
 use crate::weather::{Kind, Strike, Target, Weather};
 
@@ -33,7 +34,7 @@ async fn serve(is_leader: bool) -> std::io::Result<()> {
     }
 }
 
-/// Runs a storm of these kinds, or else these strikes. The leader is `b`.
+/// Runs a storm with episodes of these kinds, or else these strikes. The leader is `b`.
 fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> ObservedStorm {
     let weather = kinds
         .iter()
@@ -41,7 +42,8 @@ fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Obse
         .fold(Weather::lasting(10 * SECOND, 10 * SECOND), Weather::with)
         .max_down(max_down);
     let outcome = Sim::new(Seed(seed)).run(|world| async move {
-        let stage = Stage::new(world, None, RunContext::new(Default::default()));
+        let options = RunOptions { strategy: "episodes".parse().unwrap(), ..RunOptions::default() };
+        let stage = Stage::new(world, None, RunContext::new(RunSetup { options, ..RunSetup::default() }));
         let servers = ["a", "b", "c"].map(|name| world.node(name, move || serve(name == "b")));
         let client = stage.client("client", async {});
         for server in servers {

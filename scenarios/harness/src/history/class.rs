@@ -4,7 +4,7 @@ use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::Kind;
 
 use super::Level;
-use crate::outcome::{FailureSignature, SignaturePair};
+use crate::outcome::FailureSignature;
 
 /// The kind of an anomaly, without run-specific details such as values and times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,11 +19,11 @@ pub enum AnomalyClass {
 
 impl AnomalyClass {
     /// Returns the signatures of the classes that are no side effects. `classes` has the most serious first.
-    pub(super) fn signatures(classes: &[AnomalyClass]) -> Vec<SignaturePair> {
+    pub(super) fn signatures(classes: &[AnomalyClass]) -> Vec<FailureSignature> {
         let mut signatures = Vec::new();
         for (index, class) in classes.iter().enumerate() {
             if !classes[..index].iter().any(|cause| cause.explains(*class)) {
-                signatures.extend(class.signature().map(|identity| SignaturePair { identity, former: None }));
+                signatures.extend(class.signature());
             }
         }
         signatures

@@ -3,6 +3,7 @@
 mod macros;
 
 pub use crate::campaign::batch::run_one;
+pub use crate::campaign::manifest_of;
 pub use crate::campaign::{
     Limits, TimeBudget, Workers, cores, seed_of, write_atomically, write_below, write_private,
 };
@@ -19,13 +20,13 @@ pub use crate::cli::save_failure::{SavedFailure, save_failure};
 pub use crate::cli::search::{SeedSearch, has_shard_variable, search};
 pub use crate::cli::second_run::repeats;
 pub use crate::cli::single_run::run_with_trace;
-pub use crate::cli::subject::{InputArgs, RunArgs, describe_finding, is_bundle, manifest_of};
+pub use crate::cli::subject::{InputArgs, RunArgs, describe_finding, is_bundle};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::faults::state::Failover;
 pub use crate::history::dispute::{Contradiction, Dispute};
 pub use crate::outcome::{
-    COMMAND_SUFFIX, Clue, EXEC, ErrorOrigin, FailedTest, Failure, FailureSignature, RunResult, SignaturePair,
-    StoryKind, Symptoms, TestReport, Tested, UNTESTED, names_story_file, without_values,
+    COMMAND_SUFFIX, Clue, EXEC, ErrorOrigin, FailedTest, Failure, FailureSignature, RunResult, StoryKind,
+    Symptoms, TestReport, Tested, UNTESTED, names_story_file, without_values,
 };
 pub use crate::report::html::{HistoryPage, HtmlReport, Operation, circle};
 pub use crate::report::junit::{CaseElement, CaseProblem, SuiteProperty, TestCase, junit_xml};
@@ -43,10 +44,10 @@ pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::prefix::set_prefix;
 pub use crate::support::test_program::TestProgram;
-pub use crate::support::versions::Edition;
 pub use crate::support::{
-    CommandError, CommandResult, FileKind, HISTORY_HEADER, LogLevel, LogLine, Stopwatch, bytes, date,
-    duration, os, print_json, print_json_text, print_line, print_note, printable, shell_word, span, wrapped,
+    CommandError, CommandResult, FileKind, HISTORY_HEADER, LogLevel, LogLine, Stopwatch, bytes,
+    bytes_or_zero, cut, date, duration, duration_or_zero, os, print_json, print_json_text, print_line,
+    print_note, printable, shell_word, span, wrapped,
 };
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 pub use crate::weather::conditions::{Condition as SeedCondition, Dimension};

@@ -1,8 +1,7 @@
 //! One failure of a run, and the rule for when two failures are the same. Used throughout the harness.
 
-use super::reworded::is_same_claim;
 use super::signature::comparable;
-use super::{Clue, FailureSignature, SignaturePair, Verdict, Violation};
+use super::{Clue, FailureSignature, Verdict, Violation};
 
 /// One reason why a run does not pass. A violation with several signatures, such as a test runner's exit, is one
 /// failure for each. A signature is compared by its *key* within a build, and users list it by a hash, its *id*.
@@ -14,8 +13,8 @@ pub struct Failure {
     pub violation: Violation,
     /// The signature, which distinguishes this failure from others.
     pub identity: FailureSignature,
-    /// The coarser signature that an earlier version gave to this failure. Users' files may refer to it.
-    pub former: Option<FailureSignature>,
+    /// A stored failure may have this key. It is carried along, and never read.
+    pub(crate) former: Option<FailureSignature>,
 }
 
 /// The program's own error that explains a lack of progress.
@@ -51,15 +50,10 @@ impl Failure {
         Failure { identity, ..self }
     }
 
-    /// Returns the failure with a more specific signature. The old one becomes `former`, so users' files still match.
-    pub fn refined(self, identity: FailureSignature) -> Failure {
-        Failure { former: Some(self.identity), identity, ..self }
-    }
-
     /// Identifies a lack of progress by the role that is stuck, and by the last error that its program printed.
     pub(crate) fn stuck(self, role: &str, error: Option<String>) -> Failure {
         let (claim, role) = (self.violation.claim.clone(), role.to_owned());
-        self.refined(FailureSignature::Stall {
+        self.identified_as(FailureSignature::Stall {
             claim,
             role,
             error,
@@ -69,37 +63,33 @@ impl Failure {
         })
     }
 
-    /// Replaces the error of a `Stall` signature by a more telling one. The earlier id still matches.
+    /// Replaces the error of a `Stall` signature by a more telling one.
     pub(crate) fn caused_by(mut self, cause: Option<StallCause>) -> Failure {
-        let earlier = Box::new(self.identity.clone());
-        if let FailureSignature::Stall { error, last_line, operation, superseded, .. } = &mut self.identity
+        if let FailureSignature::Stall { error, last_line, operation, .. } = &mut self.identity
             && let Some(cause) = cause
         {
             *error = Some(cause.error);
             *last_line = None;
             *operation = cause.operation;
-            *superseded = Some(earlier);
         }
         self
     }
 
-    /// Makes this stall stand for the stalls that it has caused. All their ids still match.
+    /// Makes this stall stand for the stalls that it has caused, so that it is also known and recognised by their ids.
     pub(crate) fn in_place_of(self, effects: &[Failure]) -> Failure {
-        let own = std::iter::successors(Some(self.identity.clone()), FailureSignature::coarser);
-        let (stalls, checks): (Vec<_>, Vec<_>) = own
-            .chain(effects.iter().flat_map(Failure::identities))
-            .partition(|signature| matches!(signature, FailureSignature::Stall { .. }));
-        // Only a stall can refer to a further signature. The effects share one check, which therefore comes last.
-        let chain = stalls.into_iter().rfold(checks.into_iter().next_back(), |rest, mut stall| {
+        let is_stall = |signature: &FailureSignature| matches!(signature, FailureSignature::Stall { .. });
+        if !is_stall(&self.identity) {
+            return self;
+        }
+        let all = self.identities().chain(effects.iter().flat_map(Failure::identities));
+        let stalls: Vec<_> = all.filter(is_stall).collect();
+        let chain = stalls.into_iter().rfold(None, |rest, mut stall| {
             if let FailureSignature::Stall { superseded, .. } = &mut stall {
                 *superseded = rest.map(Box::new);
             }
             Some(stall)
         });
-        match self.identity {
-            FailureSignature::Stall { .. } => self.identified_as(chain.expect("it has its own signature")),
-            _ => self,
-        }
+        self.identified_as(chain.expect("it has its own signature"))
     }
 
     /// Adds the last output line of a program that keeps exiting to a `Stall` signature that has no error message.
@@ -111,8 +101,8 @@ impl Failure {
     }
 
     /// Returns a copy of this failure for each signature, or the unchanged failure if `identities` is empty.
-    pub fn split(self, identities: impl IntoIterator<Item = SignaturePair>) -> Vec<Failure> {
-        let each = |SignaturePair { identity, former }| Failure { identity, former, ..self.clone() };
+    pub fn split(self, identities: impl IntoIterator<Item = FailureSignature>) -> Vec<Failure> {
+        let each = |identity| self.clone().identified_as(identity);
         let failures: Vec<_> = identities.into_iter().map(each).collect();
         if failures.is_empty() { vec![self] } else { failures }
     }
@@ -124,16 +114,14 @@ impl Failure {
             || matches!(self.identity, FailureSignature::Stall { .. })
     }
 
-    /// Returns the current signature, followed by those that earlier versions gave to this failure.
+    /// Returns its signature, followed by those of the stalls that it stands for.
     fn identities(&self) -> impl Iterator<Item = FailureSignature> {
-        std::iter::successors(Some(self.identity.clone()), FailureSignature::coarser)
-            .chain(self.former.clone())
+        std::iter::successors(Some(self.identity.clone()), FailureSignature::effect)
     }
 
-    /// Returns the current id, followed by those that earlier versions gave to this failure.
+    /// Returns its id, followed by those of the stalls that it stands for.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        let earlier = self.identities().flat_map(|signature| signature.earlier_ids());
-        self.identities().map(|signature| signature.id()).chain(earlier)
+        self.identities().map(|signature| signature.id())
     }
 
     /// Returns the ids by which a file of known failures can accept this failure.
@@ -153,8 +141,8 @@ impl Failure {
             (_, Tolerance::SameBuild) => key == later.identity.key(),
             // Findings up to format 3 have no signatures, so they also take this branch.
             (FailureSignature::Check { violation, .. }, _) => {
-                is_same_claim(violation, &later.violation)
-                    || is_same_claim(&comparable(violation), &comparable(&later.violation))
+                comparable(violation).portable_signature()
+                    == comparable(&later.violation).portable_signature()
             }
             _ if later.identities().any(|signature| signature.key() == key) => true,
             (_, Tolerance::OtherBuild) => false,
@@ -182,33 +170,20 @@ fn on_real_kernel(mut identity: FailureSignature) -> Option<FailureSignature> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outcome::{ErrorOrigin, HistorySymptom};
+    use crate::outcome::ErrorOrigin;
 
     #[test]
-    fn a_finer_symptom_keeps_the_ids_of_all_versions() {
-        let plain = Failure::new(Verdict::Safety, Violation::new("linearizable", "", ""));
-        let [lost, undone] = [HistorySymptom::Lost, HistorySymptom::Undone]
-            .map(|symptom| plain.clone().refined(FailureSignature::History { symptom }));
-        assert!(undone.ids().skip(1).eq(lost.ids()));
-        assert!(
-            lost.recurs_as(&undone, Tolerance::OtherBuild) && !undone.recurs_as(&lost, Tolerance::OtherBuild)
-        );
-    }
-
-    #[test]
-    fn a_more_telling_error_keeps_the_released_id() {
+    fn a_stall_is_identified_by_its_cause_alone() {
         let id_of = |key: &str| format!("{:.10}", crate::support::inputs::hash_text(key.as_bytes()));
         let stall =
             Failure::new(Verdict::Liveness, Violation::new("converges", "it ends", "")).stuck("c", None);
         let cause = StallCause { error: "bad line \"07c37dfeb2 spare".into(), operation: None };
         let ids = Vec::from_iter(stall.caused_by(Some(cause)).ids());
-        assert_eq!(ids[0], id_of("stall: it ends: c: bad line #"));
-        assert!(ids.contains(&id_of("stall: it ends: c: ")));
-        assert!(ids.contains(&id_of("stall: it ends: c: bad line \"# spare")));
+        assert_eq!(ids, [id_of("stall: it ends: c: bad line #")]);
     }
 
     #[test]
-    fn a_stall_keeps_the_ids_of_its_effect_and_of_its_masked_body() {
+    fn a_stall_keeps_the_id_of_its_effect() {
         let stall = |claim, error: &str| {
             Failure::new(Verdict::Liveness, Violation::new("converges", claim, ""))
                 .stuck("db", Some(error.into()))
@@ -219,7 +194,7 @@ mod tests {
         );
         assert_ne!(ids[0], stall("it is ready", r#"{"error":"no index"}"#).identity.id());
         assert!(effect.ids().all(|id| ids.contains(&id)));
-        assert!(ids.contains(&stall("it is ready", "{}").identity.id()));
+        assert_eq!(ids.len(), 2);
     }
 
     #[test]

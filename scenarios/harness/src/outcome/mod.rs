@@ -18,7 +18,6 @@ mod options;
 mod pass;
 mod phase_costs;
 pub(crate) mod result;
-mod reworded;
 mod setting_rules;
 mod signature;
 mod story_kind;
@@ -63,7 +62,7 @@ pub(crate) use phase_costs::PhaseCosts;
 pub use result::RunResult;
 pub(crate) use setting_rules::{PinnedSettings, SettingRules};
 pub(crate) use stuck_node::StuckNode;
-pub use symptoms::{FailedTest, SignaturePair, Symptoms, TestReport};
+pub use symptoms::{FailedTest, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
 
 /// The name of the check that finds a run to have tested nothing.
@@ -191,12 +190,6 @@ impl Violation {
             }
         }
         signature
-    }
-
-    /// See [`portable_signature`](Self::portable_signature).
-    #[deprecated(since = "0.2.0", note = "renamed to `portable_signature`")]
-    pub fn words(&self) -> String {
-        self.portable_signature()
     }
 }
 

@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 use super::{Failure, SettingRules, is_default};
 use crate::faults::plan::repeat::TimeStretch;
 use crate::faults::{AppliedFault, Script, StrategyMix};
-use crate::support::versions::{FINDING_FORMAT, FormatSwitches};
 
 /// The options of a run. The runs that shrink its failure or verify a fix inherit them.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RunOptions {
-    /// The format version of findings. A run with an older format behaves as the release that wrote that format did.
-    pub(crate) format: u32,
+    /// Stored results may have this key. It is carried along, and never read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) format: Option<u32>,
     /// Whether all programs get the ext4 model, whatever the story says.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) forces_ext4: bool,
@@ -39,21 +39,6 @@ pub struct RunOptions {
     pub(crate) stretch: Option<TimeStretch>,
 }
 
-impl Default for RunOptions {
-    fn default() -> Self {
-        Self {
-            format: FINDING_FORMAT,
-            forces_ext4: false,
-            known: BTreeSet::new(),
-            strategy: StrategyMix::default(),
-            settings: SettingRules::default(),
-            scripts: Vec::new(),
-            steps: None,
-            stretch: None,
-        }
-    }
-}
-
 impl RunOptions {
     pub(crate) fn is_default(&self) -> bool {
         *self == Self::default()
@@ -61,10 +46,5 @@ impl RunOptions {
 
     pub(crate) fn knows(&self, failure: &Failure) -> bool {
         !self.known.is_empty() && failure.listable_ids().any(|id| self.known.contains(&id))
-    }
-
-    /// Returns the behaviour that follows from the format.
-    pub fn switches(&self) -> FormatSwitches {
-        FormatSwitches::of(self.format)
     }
 }

@@ -3,13 +3,11 @@
 //!
 //! A front end that knows details, such as the names of the failed tests, attaches signatures to a violation. Otherwise
 //! the signature is the name of the check plus its claim. Its *key* is the text that is compared, and its *id* a hash
-//! that users put into their files. Those must keep matching, so earlier ids can still be derived.
+//! that users put into their files.
 
 use serde::{Deserialize, Serialize};
 
-use super::mask::{
-    with_json_messages, without_numbered_names, without_operands, without_records, without_values,
-};
+use super::mask::{with_json_messages, without_numbered_names, without_operands, without_values};
 use super::{Verdict, Violation, ViolationKind};
 use crate::support::inputs::hash_text;
 
@@ -81,7 +79,7 @@ pub enum FailureSignature {
         /// The operation that keeps failing with `error`. It is ignored when signatures are compared.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         operation: Option<String>,
-        /// The less telling signature by which an earlier version identified the stall.
+        /// A further stall that this one has caused, and stands for.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         superseded: Option<Box<FailureSignature>>,
     },
@@ -133,11 +131,8 @@ impl FailureSignature {
     ///
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
-        self.key_with(with_json_messages)
-    }
-
-    /// `mask` removes the values from a program's last error.
-    fn key_with(&self, mask: fn(&str) -> String) -> String {
+        // This removes the values from a program's last error.
+        let mask = with_json_messages;
         match self {
             Self::Exit { role, code, origin } => {
                 format!("exit {code}: {role}{}", origin.key(mask))
@@ -189,50 +184,26 @@ impl FailureSignature {
         self
     }
 
-    /// Returns the coarser signature that version 0.2.2 gave to this failure, if there was one.
-    pub(super) fn coarser(&self) -> Option<Self> {
-        let mut coarser = self.clone();
-        // That version counted `Undone` as `Lost`, used the superseded origin, and ignored the last line.
-        match &mut coarser {
-            Self::History { symptom: symptom @ HistorySymptom::Undone } => *symptom = HistorySymptom::Lost,
-            Self::Exit { origin, .. } | Self::Signal { origin, .. } if origin.superseded.is_some() => {
-                *origin = *origin.superseded.take()?
-            }
-            Self::Stall { superseded: Some(earlier), .. } => return Some(*earlier.clone()),
-            Self::Exit { origin: ErrorOrigin { last_line, .. }, .. } | Self::Stall { last_line, .. } => {
-                _ = last_line.take()?
-            }
-            _ => return None,
+    /// Returns the next of the stalls that this one stands for.
+    pub(super) fn effect(&self) -> Option<Self> {
+        match self {
+            Self::Stall { superseded, .. } => superseded.as_deref().cloned(),
+            _ => None,
         }
-        Some(coarser)
     }
 
     /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
     /// same when a Rust panic moves to another line of its file.
     pub fn id(&self) -> String {
-        self.id_with(comparable, with_json_messages)
-    }
-
-    /// Returns the other ids that earlier versions gave to this signature. They masked all of a JSON body, and the oldest
-    /// masked neither quoted records nor names such as `node3` in a panic.
-    pub(super) fn earlier_ids(&self) -> Vec<String> {
-        let mut ids =
-            vec![self.id_with(comparable, without_records), self.id_with(Violation::clone, without_values)];
-        ids.dedup();
-        ids.retain(|id| *id != self.id());
-        ids
-    }
-
-    fn id_with(&self, mask_panic: fn(&Violation) -> Violation, mask: fn(&str) -> String) -> String {
         let portable = match self {
             Self::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
                 let path = place.rsplitn(3, ':').last().unwrap_or_default();
                 // Strip an absolute path up to `/src/`, since dependencies are in different folders on different hosts.
                 let file = if path.starts_with('/') { path.rsplit_once("/src/") } else { None };
                 let file = file.map_or(path, |(_, file)| file);
-                format!("{} at {file}", mask_panic(violation).portable_signature())
+                format!("{} at {file}", comparable(violation).portable_signature())
             }
-            _ => self.key_with(mask),
+            _ => self.key(),
         };
         format!("{:.ID_LENGTH$}", hash_text(portable.as_bytes()))
     }
@@ -269,8 +240,7 @@ pub struct ErrorOrigin {
     /// The source code of a failed assertion. It is compared exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
-    /// What an earlier version identified the exit by: an exception that the program had survived, a native frame, or a
-    /// last line that only announces the exit.
+    /// Stored findings may have this key. It is carried along, and never read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub superseded: Option<Box<ErrorOrigin>>,
 }
@@ -312,11 +282,12 @@ mod tests {
             violation: Violation { place: Some("a.rs:1:1".into()), ..Violation::new("panic", message, "") },
         };
         let [one, other] = ["T7-N2 of node1 is stale", "T1234-N3 of node2 is stale"].map(of);
-        assert!(one.key() == other.key() && one.id() == other.id() && one.earlier_ids().len() == 1);
+        assert!(one.key() == other.key() && one.id() == other.id());
         let [one, other] = [9, 1234].map(|index| of(&format!("index: {index}, ").repeat(20)));
-        assert!(one.key() == other.key() && one.id() == other.id() && other.earlier_ids().len() == 1);
+        assert!(one.key() == other.key() && one.id() == other.id());
         for constant in ["I4 is violated", "SAFE2: no", "assertion failed: x1 > 0", "a u64, 7 Utf8Error"] {
-            assert!(of(constant).earlier_ids().is_empty());
+            let FailureSignature::Check { violation, .. } = of(constant) else { unreachable!() };
+            assert_eq!(comparable(&violation), violation);
         }
     }
 

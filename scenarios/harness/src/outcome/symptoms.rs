@@ -1,7 +1,6 @@
-//! Turns the evidence in a program's output and stack into the signatures of its failures. Each also gets its *former*
-//! signature, that of version 0.2.1, so that the users' lists of known failures still match.
+//! Turns the evidence in a program's output and stack into the signatures of its failures.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use stormglass_sim::process::Exit;
 
@@ -19,7 +18,7 @@ pub struct FailedTest {
     /// What distinguishes this failure from others of the same test.
     pub cause: ErrorOrigin,
     /// The names under which it may appear in [`Symptoms::tests`], the most specific first.
-    pub former_names: Vec<String>,
+    pub short_names: Vec<String>,
 }
 
 /// What the test runners in a program's output have reported.
@@ -38,29 +37,18 @@ pub struct TestReport {
 /// The evidence in a program's output and stack about why it ended.
 #[derive(Clone, Debug, Default)]
 pub struct Symptoms {
-    /// The failed tests as version 0.2.1 named them. The texts of violations use these names.
+    /// The short names of the failed tests, without their suites. The texts of violations use these.
     pub tests: Vec<String>,
-    /// The failed assertion of each of `tests`.
-    pub assertions: BTreeMap<String, String>,
     /// The failed tests by which the failure is identified.
     pub report: TestReport,
     /// The main reason for the program's end.
     pub origin: ErrorOrigin,
     /// Its further reasons, such as the other members of an exception group.
     pub further_origins: Vec<ErrorOrigin>,
-    /// The origin that version 0.2.1 found. `None` stands for `origin`.
-    pub former_origin: Option<ErrorOrigin>,
+    /// Whether `origin` passes over the program's last error on purpose, because the program has survived that.
+    pub ignores_last_error: bool,
     /// Whether the reason is a failed assertion, a panic or a programming error, and so no deliberate exit.
     pub is_defect: bool,
-}
-
-/// A signature, together with the one under which users' files may list the same failure.
-#[derive(Clone, Debug)]
-pub struct SignaturePair {
-    /// The signature of the failure.
-    pub identity: FailureSignature,
-    /// Its signature in version 0.2.1, unless that is equal or that version did not see the failure.
-    pub former: Option<FailureSignature>,
 }
 
 impl Symptoms {
@@ -70,23 +58,25 @@ impl Symptoms {
         self.report = TestReport::default();
     }
 
-    /// If the test with this present or former name has failed, forgets the runner's other failures.
+    /// If the test with this full or short name has failed, forgets the runner's other failures.
     pub fn keep_only_test(&mut self, name: &str) {
-        let is_former = self.tests.iter().any(|test| test == name);
+        let is_short = self.tests.iter().any(|test| test == name);
         let is_meant = |test: &&FailedTest| {
-            test.name == name || is_former && test.former_names.iter().any(|former| former == name)
+            test.name == name || is_short && test.short_names.iter().any(|short| short == name)
         };
         let failures: Vec<_> = self.report.failures.iter().filter(is_meant).cloned().collect();
         let Some(first) = failures.first() else { return };
-        if let Some(former) = if is_former { Some(name) } else { self.former_name(first) } {
-            self.tests = vec![former.to_owned()];
+        if is_short {
+            self.tests = vec![name.to_owned()];
+        } else if let Some(short) = first.short_names.iter().find(|short| self.tests.contains(short)) {
+            self.tests = vec![short.clone()];
         }
         self.report = TestReport { failures, ..TestReport::default() };
     }
 
     /// Returns the distinct signatures for a program whose exit counts as a failure: those of its failed tests, plus
     /// those of the exit itself unless the tests explain it.
-    pub fn identities(self, role: &str, exit: Exit) -> Vec<SignaturePair> {
+    pub fn identities(self, role: &str, exit: Exit) -> Vec<FailureSignature> {
         let of_exit = |origin: &ErrorOrigin| {
             let (role, origin) = (role.to_owned(), origin.clone());
             match exit {
@@ -95,17 +85,10 @@ impl Symptoms {
                 _ => None,
             }
         };
-        // In version 0.2.1, any failed test explained an exit code.
-        let (had_no_tests, is_signal) = (self.tests.is_empty(), matches!(exit, Exit::Signal(_)));
-        let former_origin = self.former_origin.as_ref().unwrap_or(&self.origin);
-        let former_exit = if had_no_tests || is_signal { of_exit(former_origin) } else { None };
+        let is_signal = matches!(exit, Exit::Signal(_));
 
         let TestReport { failures, other_errors, has_unnamed, is_cut_short } = &self.report;
-        let mut all = Vec::new();
-        for test in failures {
-            let former = if had_no_tests { former_exit.clone() } else { self.former_test(test, role) };
-            all.push(SignaturePair { identity: test.clone().into_identity(role), former });
-        }
+
         // A shell exits with 128 + N if signal N has killed its child. Mocha exits with its number of failures.
         let is_crash = is_signal || matches!(exit, Exit::Code(129..160)) && failures.len() < 129;
         // Failed tests explain the exit, unless the program has crashed.
@@ -118,28 +101,9 @@ impl Symptoms {
         if *has_unnamed || *is_cut_short && !has_own_reason {
             others.push(FailureSignature::Unexplained { role: role.to_owned() });
         }
-        for identity in others {
-            all.push(SignaturePair { identity, former: former_exit.clone() });
-        }
-
-        // Remove duplicates, and each former signature that equals the current one.
+        let tests = failures.iter().map(|test| test.clone().into_identity(role));
         let mut keys = BTreeSet::new();
-        all.retain_mut(|SignaturePair { identity, former }| {
-            let key = identity.key();
-            former.take_if(|former| former.key() == key);
-            keys.insert(key)
-        });
-        all
-    }
-
-    fn former_name<'a>(&self, test: &'a FailedTest) -> Option<&'a str> {
-        test.former_names.iter().find(|name| self.tests.contains(name)).map(String::as_str)
-    }
-
-    fn former_test(&self, test: &FailedTest, role: &str) -> Option<FailureSignature> {
-        let name = self.former_name(test)?.to_owned();
-        let assertion = self.assertions.get(&name).cloned();
-        Some(FailedTest { name, assertion, ..FailedTest::default() }.into_identity(role))
+        tests.chain(others).filter(|identity| keys.insert(identity.key())).collect()
     }
 }
 

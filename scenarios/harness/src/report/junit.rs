@@ -167,19 +167,9 @@ impl TestCase {
 
 /// Escapes a text for XML, and leaves out colours and the characters that XML cannot contain.
 fn escape(plain: &str) -> String {
-    let mut escaped = String::with_capacity(plain.len());
-    for c in strip_str(plain).to_string().chars() {
-        match c {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\n' | '\t' => escaped.push(c),
-            '\0'..' ' | '\u{fffe}' | '\u{ffff}' => {}
-            _ => escaped.push(c),
-        }
-    }
-    escaped
+    let mut text = strip_str(plain).to_string();
+    text.retain(|c| matches!(c, '\n' | '\t') || !matches!(c, '\0'..' ' | '\u{fffe}' | '\u{ffff}'));
+    html_escape::encode_double_quoted_attribute(&text).into_owned()
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use crate::campaign::{CampaignPlan, FailureRate, StoryTally};
 use crate::outcome::is_default;
 use crate::support::{WIDTH, counted, first_that_fit, printable, real_time, wrapped};
 
+const MAX_CONDITION_LINES: usize = 8;
+
 /// In a campaign with more stories than this, only `--verbose` lists what each story has checked.
 const MAX_DETAILED: usize = 5;
 
@@ -113,8 +115,10 @@ impl Overview<'_> {
             let lines: String = items.iter().map(|item| line(&item.to_string(), 2)).collect();
             return format!("never tested:\n{lines}");
         }
-        // A condition has a line of its own, since it comes with a reason.
-        let (conditions, items): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.reason.is_some());
+        // A condition has a line of its own, since it comes with a reason. Those of many stories would fill the screen.
+        let has_room = items.iter().filter(|item| item.reason.is_some()).count() <= MAX_CONDITION_LINES;
+        let (conditions, items): (Vec<_>, Vec<_>) =
+            items.into_iter().partition(|item| has_room && item.reason.is_some());
         let mut text = String::new();
         // The reasons qualify a pass. Next to a failure, they would only distract.
         let has_failed = self.failures().any(|failure| failure.report.failure.verdict.is_failure());

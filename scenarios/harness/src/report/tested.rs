@@ -23,8 +23,8 @@ const MAX_ERROR_LINE: usize = 160;
 /// The maximum number of servers whose requests are printed.
 const MAX_SERVERS: usize = 7;
 
-const NO_FAULTS: &str = "no fault was injected; add `[faults]` or a storm, or declare that none is wanted \
-                         with `kinds = []` or `stage.without_faults()`";
+const NO_FAULTS: &str =
+    "no fault was injected; add a storm, or call `stage.without_faults()` if none is wanted";
 
 /// Formats all details and warnings as indented lines.
 pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {

@@ -72,8 +72,7 @@ impl EndedRun<'_> {
         let exercised = exercised::of(context, &collected.facts, &activity, serial_nodes);
         // A Rust story without servers, such as a test of threads, may have nothing for a fault to strike.
         let lacks_faults = activity.faults.is_empty()
-            && story.is_of_user()
-            && (story.profile() == StoryKind::StoryFile || collected.facts.has_servers)
+            && collected.facts.has_servers
             && !collected.facts.wants_no_faults
             && !context.is_rehearsal();
         let mut conclusion = verdict::conclude(RunRecord {

@@ -40,7 +40,6 @@ use crate::outcome::{RunResult, StoryKind};
 use crate::story::Story;
 use crate::story::context::{RunContext, RunSetup, SeedAndSchedule};
 use crate::story::stage::Stage;
-use crate::support::versions::simulator_rules;
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
@@ -142,7 +141,6 @@ fn create_world(
         forces_ext4: request.rules.forces_ext4,
         gets_output_of_own_thread: !request.runs_in_test,
         owns_thread: !story.profile().has_code_in_worker(),
-        ..simulator_rules(request.rules.format)
     });
     story.rules.configure(&mut sim);
     if !backtrace::is_captured(story, request) {
@@ -207,7 +205,7 @@ fn perform(
         story.run(stage.clone())
     });
     if let Some(stage) = kept_stage {
-        stage.context().record_programs(sim.caught_panics());
+        stage.context().record_programs();
     }
     let shared_seed = shared.map(|start| start.seed);
     EndedRun { story, request, context: &context, shared_seed, world }.conclude(sim, mode)

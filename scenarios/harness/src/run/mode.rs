@@ -17,7 +17,6 @@ use stormglass_sim::guard::{self, Needs};
 use stormglass_sim::{Sim, World, process};
 use tokio::runtime::Handle;
 
-use super::RunRequest;
 use crate::outcome::{Failure, RunResult, Verdict, Violation, ViolationKind};
 use crate::story::{Story, ThreadPolicy};
 
@@ -87,11 +86,9 @@ impl ExecutionMode {
 }
 
 /// Returns the mode of the fork for a run's first attempt, or `None` if the worker makes that attempt itself.
-pub(crate) fn first_fork(story: &Story, request: &RunRequest) -> Option<ForkMode> {
+pub(crate) fn first_fork(story: &Story) -> Option<ForkMode> {
     match story.threads() {
-        ThreadPolicy::AfterTrial if request.rules.switches().tries_without_threads => Some(ForkMode::Trial),
-        // A finding of an earlier format replays without a trial.
-        ThreadPolicy::AfterTrial => Some(ForkMode::Threads),
+        ThreadPolicy::AfterTrial => Some(ForkMode::Trial),
         ThreadPolicy::AsNeeded | ThreadPolicy::Never => None,
     }
 }

@@ -28,14 +28,9 @@ impl SeedAndSchedule {
 
     /// Returns the seed and schedule of a run's start; `None` if it shares none.
     pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<Self> {
-        let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
-        // The switches are off for findings of earlier formats, which must replay as they were saved.
-        let switches = request.rules.switches();
-        if !switches.shares_starts || (story.allows_early_faults && may_have_early_faults(request)) {
+        let starts = story.starts.filter(|starts| starts.seeds > 1)?;
+        if story.allows_early_faults && may_have_early_faults(request) {
             return None;
-        }
-        if !switches.interleaves_starts {
-            starts.interleaved = 1;
         }
         let schedule = match request.schedule {
             // This is the exhaustive search, which must control the order of events from time 0.
@@ -73,9 +68,7 @@ impl RunContext {
         const MIN_NS: u64 = 1000;
         const MAX_EXTRA_NS: u64 = 2000;
         let world = World::of_this_thread();
-        if self.switches().varies_clock_reads
-            && let Some(extra) = world.stream("clock reads").rarely_below(Ratio::percent(40), MAX_EXTRA_NS)
-        {
+        if let Some(extra) = world.stream("clock reads").rarely_below(Ratio::percent(40), MAX_EXTRA_NS) {
             world.slow_down_clock_reads(Duration::from_nanos(MIN_NS + extra));
         }
     }

@@ -55,7 +55,7 @@ impl Client {
 
     /// Pauses for a random time of at most two seconds, and returns the next step. `None` after the last one.
     ///
-    /// In edition 3, the seed's conditions decide: all clients may begin each step together, hardly pause, or stay
+    /// The seed's conditions decide: all clients may begin each step together, hardly pause, or stay
     /// idle for many seconds.
     pub async fn next_step(&mut self) -> Option<Step> {
         let step = self.steps.next()?;
@@ -112,7 +112,7 @@ impl Stage {
 
     /// Waits until every client has finished. If that takes longer than `within`, the run fails
     /// with a liveness violation that lists the unfinished clients and their pending operations.
-    /// From [edition](crate::Story::edition) 2 on, it also waits for clients that are processes.
+    /// It also waits for clients that are processes.
     pub async fn clients_finish(&self, within: Duration) {
         self.context.clients.await_all(within).await;
     }
@@ -137,8 +137,8 @@ impl Stage {
         self.context.clients.describe_wait(describe);
     }
 
-    /// Declares that a client or a background process is not meant to finish, so the story does not wait for it. In
-    /// edition 2, a story that has only such clients continues after its storm until one of them gets an answer.
+    /// Declares that a client or a background process is not meant to finish, so the story does not wait for it. A
+    /// story that has only such clients continues after its storm until one of them gets an answer.
     pub fn runs_indefinitely(&self, node: NodeId) {
         self.context.clients.mark_indefinite(node);
     }

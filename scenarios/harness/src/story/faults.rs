@@ -12,7 +12,7 @@ use crate::weather::{Strike, Weather};
 
 impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
-    /// running. In edition 2, and for executables, most seeds also inject faults at the servers' events.
+    /// running. Most seeds also inject faults at the servers' events.
     pub async fn storm(&self, weather: Weather, servers: &[NodeId], clients: &[NodeId]) {
         let dependencies = [];
         self.context.faults.storm_of_application(weather, servers, clients, &dependencies).await;

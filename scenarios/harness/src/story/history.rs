@@ -194,10 +194,6 @@ impl<M: Model> History<M> {
         self.with(|state| state.has_read_after_fault)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.with(|state| state.recorder.operations.is_empty())
-    }
-
     /// Checks whether the history is linearizable, and if not, passes the contradicting operations to `keep`. Reads
     /// from the time `final_from` on show the final state.
     pub(crate) fn check(&self, final_from: Option<u64>, keep: impl FnOnce(Dispute)) -> Vec<Failure> {

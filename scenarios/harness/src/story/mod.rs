@@ -2,12 +2,12 @@
 
 pub(crate) mod clients;
 pub(crate) mod context;
-pub(crate) mod edition;
 mod faults;
 pub(crate) mod history;
 pub(crate) mod kv_history;
 pub mod lies;
 pub(crate) mod processes;
+pub(crate) mod rules;
 pub(crate) mod servers;
 pub(crate) mod stage;
 pub(crate) mod starts;
@@ -20,7 +20,7 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::{Config, Schedule, guard};
 
-use self::edition::StoryRules;
+use self::rules::StoryRules;
 use self::stage::Stage;
 use self::starts::SharedStarts;
 use crate::outcome::StoryKind;
@@ -160,7 +160,7 @@ impl Story {
         self
     }
 
-    /// Sets the virtual time after which a run that has not ended is a liveness violation. The default is 10 minutes.
+    /// Sets the virtual time after which a run that has not ended is a liveness violation. The default is 40 minutes.
     pub fn limit(mut self, limit: Duration) -> Story {
         self.limit = Some(limit);
         self
@@ -282,9 +282,8 @@ impl Story {
     }
 
     pub(crate) fn time_limit(&self) -> Duration {
-        // The longest default storm of edition 3 lasts 1,000 s, and may take half of the limit.
-        let seconds = if self.rules.edition.draws_conditions { 2400 } else { 600 };
-        self.limit.unwrap_or(Duration::from_secs(seconds))
+        // The longest default storm lasts 1,000 s, and may take half of the limit.
+        self.limit.unwrap_or(Duration::from_secs(2400))
     }
 
     /// Calls the story's function, and then waits for the clients that it has left running.
@@ -294,7 +293,8 @@ impl Story {
             stage.use_fair_schedule();
         }
         let function = (self.run)(stage.clone());
-        if !self.rules.tracks_native_nodes() {
+        // A front end waits for its processes itself.
+        if self.rules.ends_at_return || stage.context.setup.has_front_end {
             return function;
         }
         let limit = self.time_limit();
@@ -302,27 +302,6 @@ impl Story {
             function.await;
             stage.context.clients.finish(limit).await;
         })
-    }
-}
-
-/// Former names.
-impl Story {
-    /// See [`tolerates`](Story::tolerates).
-    #[deprecated(since = "0.2.0", note = "renamed to `tolerates`")]
-    pub fn withstands(self, variants: impl IntoIterator<Item = &'static str>) -> Story {
-        self.tolerates(variants)
-    }
-
-    /// See [`min_seeds`](Story::min_seeds).
-    #[deprecated(since = "0.2.0", note = "renamed to `min_seeds`")]
-    pub fn enough(self, seeds: u64) -> Story {
-        self.min_seeds(seeds)
-    }
-
-    /// See [`requires_fair_schedule`](Story::requires_fair_schedule).
-    #[deprecated(since = "0.2.0", note = "renamed to `requires_fair_schedule`")]
-    pub fn timed(self) -> Story {
-        self.requires_fair_schedule()
     }
 }
 

@@ -16,8 +16,7 @@ pub struct ProcessLog {
 
 impl ProcessLog {
     /// Adds a process to the evidence.
-    pub fn new(stage: &Stage, mut process: Process) -> ProcessLog {
-        process.counts_every_failure = stage.context.edition().counts_every_failure;
+    pub fn new(stage: &Stage, process: Process) -> ProcessLog {
         let index = stage.context.evidence.add_process(process);
         ProcessLog { stage: stage.clone(), index }
     }

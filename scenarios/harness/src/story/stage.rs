@@ -27,7 +27,7 @@ use crate::weather::conditions::Condition;
 /// # async fn serve() {}
 /// # async fn next_number() -> std::io::Result<u64> { Ok(1) }
 ///
-/// // In a test, this function has the attribute `#[stormglass::story(edition = 3, workers = 2)]`.
+/// // In a test, this function has the attribute `#[stormglass::story(workers = 2)]`.
 /// async fn numbers_only_grow(stage: Stage) {
 ///     let server = stage.world().process("server", serve);
 ///     let client = stage.client("client", async {
@@ -129,7 +129,7 @@ impl Stage {
         values.into_iter().nth(index).expect("the index is that of a value")
     }
 
-    /// Sets a condition for all seeds, which in edition 3 would otherwise draw it. Call it before the clients and the
+    /// Sets a condition for all seeds, which would otherwise draw it. Call it before the clients and the
     /// storm start. The manual lists the conditions in `docs/reference/faults.md`.
     ///
     /// `stage.condition("cancellation", "off");`
@@ -226,50 +226,5 @@ impl Stage {
     ) -> impl Iterator<Item = I::Item> + use<I> {
         let stream = stream.open(self.world);
         steps.into_iter().filter(move |_| stream.happens())
-    }
-}
-
-/// Former names.
-impl Stage {
-    /// See [`step_enabled`](Stage::step_enabled).
-    #[deprecated(since = "0.2.0", note = "renamed to `step_enabled`")]
-    pub fn happens(&self, what: &str) -> bool {
-        self.step_enabled(what)
-    }
-
-    /// See [`fault_enabled`](Stage::fault_enabled).
-    #[deprecated(since = "0.2.0", note = "renamed to `fault_enabled`")]
-    pub fn strikes(&self, fault: &str) -> bool {
-        self.fault_enabled(fault)
-    }
-
-    /// See [`server_count`](Stage::server_count).
-    #[deprecated(since = "0.2.0", note = "renamed to `server_count`")]
-    pub fn servers(&self, least: u64, more: u64) -> u64 {
-        self.server_count(least, more)
-    }
-
-    /// See [`check_at_end`](Stage::check_at_end).
-    #[deprecated(since = "0.2.0", note = "renamed to `check_at_end`")]
-    pub fn judge(&self, judge: impl FnOnce() -> Option<(Verdict, Violation)> + 'static) {
-        self.check_at_end(judge);
-    }
-
-    /// See [`describe_wait`](Stage::describe_wait).
-    #[deprecated(since = "0.2.0", note = "renamed to `describe_wait`")]
-    pub fn waits(&self, waits: impl Fn(&str) -> Option<String> + 'static) {
-        self.describe_wait(waits);
-    }
-
-    /// See [`inconclusive`](Stage::inconclusive).
-    #[deprecated(since = "0.2.0", note = "renamed to `inconclusive`")]
-    pub async fn excuse(&self, why: impl Into<String>) {
-        self.inconclusive(why).await;
-    }
-
-    /// See [`use_fair_schedule`](Stage::use_fair_schedule).
-    #[deprecated(since = "0.2.0", note = "renamed to `use_fair_schedule`")]
-    pub fn fair(&self) -> bool {
-        self.use_fair_schedule()
     }
 }

@@ -21,7 +21,6 @@ mod terminal;
 pub(crate) mod test_program;
 mod units;
 pub(crate) mod value_text;
-pub(crate) mod versions;
 mod wall;
 mod wrap;
 
@@ -37,11 +36,11 @@ pub use self::log_line::{LogLevel, LogLine};
 pub use self::rng::SmallRng;
 pub use self::shell::shell_word;
 pub(crate) use self::streams::{
-    EPISODES, RandomStream, STYLE, WORKLOAD_PHASES, is_kept_by_shrinker, planned_fault_stream,
+    EPISODES, RandomStream, WORKLOAD_PHASES, is_kept_by_shrinker, planned_fault_stream,
 };
-pub(crate) use self::terminal::{cut, print_wrapped_note, reserve_stdout};
-pub use self::terminal::{print_json, print_json_text, print_line, print_note, printable};
-pub use self::units::{bytes, date, duration, span};
+pub use self::terminal::{cut, print_json, print_json_text, print_line, print_note, printable};
+pub(crate) use self::terminal::{print_wrapped_note, reserve_stdout};
+pub use self::units::{bytes, bytes_or_zero, date, duration, duration_or_zero, span};
 pub(crate) use self::units::{counted, nanos, pace, plural, real_time};
 pub use self::wall::Stopwatch;
 pub use self::wrap::wrapped;

@@ -8,9 +8,6 @@ use stormglass_sim::chance::{Stream, StreamName};
 
 use super::fault_table::FaultName;
 
-/// The stream that chooses between periodic faults and episodes (groups of related faults).
-pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
-
 /// The stream that varies a generated workload over time. With its fault-free values, the workload is steady.
 pub(crate) const WORKLOAD_PHASES: &str = "workload phases";
 

@@ -65,7 +65,7 @@ pub fn printable(text: &str) -> String {
 }
 
 /// Truncates a long text.
-pub(crate) fn cut(text: &str, most: usize) -> String {
+pub fn cut(text: &str, most: usize) -> String {
     match text.char_indices().nth(most) {
         Some((at, _)) => format!("{}…", &text[..at]),
         None => text.to_owned(),

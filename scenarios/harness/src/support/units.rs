@@ -4,20 +4,22 @@ use std::time::Duration;
 
 pub use stormglass_sim::text::span;
 
-/// Parses a duration: `60s`, `500ms`, `2m`, `1h`; a number alone is seconds.
+/// Parses a duration that is not zero.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("'{text}' is not a duration: write 500ms, 60s, 2m or 1h");
-    let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let number: f64 = number.parse().map_err(|_| wrong())?;
-    let seconds = match unit.trim_start() {
-        "ms" => number / 1e3,
-        "" | "s" => number,
-        "m" | "min" => number * 60.0,
-        "h" => number * 3600.0,
-        _ => return Err(wrong()),
+    match duration_or_zero(text)? {
+        Duration::ZERO => Err(format!("'{text}' is not a duration above zero")),
+        duration => Ok(duration),
+    }
+}
+
+/// Parses a duration such as `500ms`, `1.5h` or `1m30s`. A number alone is seconds.
+pub fn duration_or_zero(text: &str) -> Result<Duration, String> {
+    let parsed = match text.trim().parse() {
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
+        // In upper case, `1M` would be a month.
+        Err(_) => humantime::parse_duration(&text.to_lowercase()).ok(),
     };
-    Duration::try_from_secs_f64(seconds).ok().filter(|duration| !duration.is_zero()).ok_or_else(wrong)
+    parsed.ok_or_else(|| format!("'{text}' is not a duration: write 500ms, 60s, 2m or 1h30m"))
 }
 
 /// Parses a date, `2026-01-31` or `2026-01-31T12:00:00Z`, as the time since the Unix epoch.
@@ -31,20 +33,18 @@ pub fn date(text: &str) -> Result<Duration, String> {
     })
 }
 
-/// Parses a size: `512M`, `4G`; a number alone is bytes.
+/// Parses a size that is not zero.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    let wrong = || format!("'{text}' is not a size: write 512M or 4G");
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| wrong())?;
-    let factor: u64 = match unit.trim_start() {
-        "" => 1,
-        "K" | "KiB" => 1 << 10,
-        "M" | "MiB" => 1 << 20,
-        "G" | "GiB" => 1 << 30,
-        _ => return Err(wrong()),
-    };
-    number.checked_mul(factor).filter(|bytes| *bytes > 0).ok_or_else(wrong)
+    match bytes_or_zero(text)? {
+        0 => Err(format!("'{text}' is not a size above zero")),
+        bytes => Ok(bytes),
+    }
+}
+
+/// Parses a size such as `512M`, `4g` or `1.5 GB`. All units are powers of 1024, and a number alone is bytes.
+pub fn bytes_or_zero(text: &str) -> Result<u64, String> {
+    let size = parse_size::Config::new().with_binary().parse_size(text);
+    size.map_err(|_| format!("'{text}' is not a size: write 512M or 4G"))
 }
 
 /// Describes a number of runs a second.
@@ -90,8 +90,23 @@ mod tests {
             (ms("60s"), ms("500ms"), ms("2m"), ms("1h"), ms("0.5")),
             (Ok(60_000), Ok(500), Ok(120_000), Ok(3_600_000), Ok(500))
         );
-        for bad in ["", "s", "1 0s", "1d", "-1s", "0s", "1e9h", "99999999999999999999h"] {
+        for same in ["90", "90.", "1m30s", "1.5m", "1M 30S", "90 seconds"] {
+            assert_eq!(ms(same), Ok(90_000), "{same}");
+        }
+        assert_eq!(["0", "0 ms"].map(duration_or_zero), [Ok(Duration::ZERO), Ok(Duration::ZERO)]);
+        for bad in ["", "s", "1x", "inf", "-1s", "0s", "1e9h", "99999999999999999999h"] {
             assert!(duration(bad).unwrap_err().contains(&format!("'{bad}'")), "{bad}");
+        }
+    }
+
+    #[test]
+    fn sizes_are_powers_of_1024_in_any_spelling() {
+        for same in ["4G", "4g", "4GB", "4 GiB", "4096m", "4294967296"] {
+            assert_eq!(bytes(same), Ok(4 << 30), "{same}");
+        }
+        assert_eq!((bytes("1.5k"), bytes_or_zero("0")), (Ok(1536), Ok(0)));
+        for bad in ["", "G", "0", "-1G", "4 apples", "99999999999999999999G"] {
+            assert!(bytes(bad).unwrap_err().contains(&format!("'{bad}'")), "{bad}");
         }
     }
 

@@ -11,7 +11,6 @@ use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, StoryTally, T
 use crate::outcome::{RunResult, Verdict};
 use crate::report::{Overview, SummaryDetail, notes};
 use crate::story::Story;
-use crate::story::edition::edition_warning;
 use crate::support::printable;
 
 pub(super) const PREFIX: &str = "stormglass: warning: ";
@@ -61,13 +60,6 @@ fn show_warnings(result: &CampaignResult) {
     }
     for about_entry in result.notices() {
         show_line(&format!("{PREFIX}{}", printable(&about_entry)));
-    }
-}
-
-/// Prints a warning if the story of a test names no edition.
-pub(super) fn warn_of_missing_edition(story: &Story) {
-    if let Some(warning) = edition_warning(&[story]) {
-        show_line(&format!("{PREFIX}{warning}"));
     }
 }
 

@@ -1,4 +1,4 @@
-//! The table of conditions. From edition 3 on, a seed draws one value of each dimension, so that seeds differ in kind.
+//! The table of conditions. A seed draws one value of each dimension, so that seeds differ in kind.
 //! `story/context/conditions.rs` draws them.
 
 use std::collections::BTreeMap;

@@ -17,7 +17,6 @@ use std::time::Duration;
 
 pub use crate::support::Kind;
 use crate::support::Occurs;
-use crate::support::versions::Edition;
 pub use fault_plan::FaultPlan;
 pub(crate) use fault_plan::{ClockFaults, PeriodicFault, about, draw_duration};
 pub(crate) use partition::{NetworkCut, PartitionShape};
@@ -28,18 +27,10 @@ pub use strike::{Setting, Strike, Target};
 #[doc(hidden)]
 pub use crate::support::SmallRng;
 
-/// See [`FaultPlan`].
-#[deprecated(since = "0.2.0", note = "renamed to `FaultPlan`")]
-pub type Forecast = FaultPlan;
-
 #[doc(hidden)]
 pub const DEFAULT_STORM: Duration = Duration::from_secs(10);
 
-/// The faults of the default storm before edition 3.
-#[doc(hidden)]
-pub const DEFAULT_KINDS: [Kind; 4] = [Kind::Links, Kind::Partitions, Kind::Crashes, Kind::PowerLosses];
-
-/// The faults of the default storm from edition 3 on: all that a correct, durable server must survive. Wrong clocks and
+/// The faults of the default storm: all that a correct, durable server must survive. Wrong clocks and
 /// paused clients are missing, because a protocol with leases may rely on their absence.
 #[doc(hidden)]
 #[rustfmt::skip]
@@ -67,7 +58,9 @@ pub struct Weather {
     kinds: u32,
     /// One bit for each kind that the test has removed on purpose.
     removed: u32,
-    /// Whether the test began with the default kinds, which depend on the edition.
+    /// One bit for each kind that is there only because it is a default.
+    implied: u32,
+    /// Whether the test began with the default kinds.
     pub(crate) has_defaults: bool,
     /// Whether the test has not chosen the duration, so that a seed may stretch it.
     pub(crate) may_stretch: bool,
@@ -83,13 +76,12 @@ pub struct Weather {
 }
 
 impl Default for Weather {
-    /// Returns the default faults, with at most one server down. In edition 3 they are all that a durable server must
-    /// survive, and some seeds stretch their ten seconds. Earlier editions have only message faults, partitions,
-    /// crashes and power losses.
+    /// Returns all faults that a durable server must survive, with at most one server down. The storm lasts ten seconds,
+    /// which some seeds stretch.
     fn default() -> Weather {
         let weather =
-            DEFAULT_KINDS.into_iter().fold(Weather::lasting(DEFAULT_STORM, DEFAULT_STORM), Weather::with);
-        Weather { has_defaults: true, may_stretch: true, ..weather }
+            DURABLE_KINDS.into_iter().fold(Weather::lasting(DEFAULT_STORM, DEFAULT_STORM), Weather::with);
+        Weather { implied: weather.kinds, has_defaults: true, may_stretch: true, ..weather }
     }
 }
 
@@ -100,6 +92,7 @@ impl Weather {
             lasts: (min, max),
             kinds: 0,
             removed: 0,
+            implied: 0,
             has_defaults: false,
             may_stretch: false,
             freezes: false,
@@ -110,14 +103,6 @@ impl Weather {
             leader_line: None,
             spared_files: SPARED_FILES,
         }
-    }
-
-    /// Adds the `DURABLE_KINDS` that the test has not removed, if it has the default weather and edition 3 or later.
-    pub(crate) fn in_edition(self, edition: Edition) -> Weather {
-        if !self.has_defaults || !edition.has_all_faults {
-            return self;
-        }
-        DURABLE_KINDS.into_iter().filter(|kind| !self.rules_out_default(*kind)).fold(self, Weather::with)
     }
 
     /// Returns whether the test has removed this kind with [`without`](Weather::without).
@@ -134,7 +119,7 @@ impl Weather {
         self.has_removed(kind) || restarts && self.has_removed(Kind::Crashes)
     }
 
-    /// Returns the default kinds of edition 3 that a test which lists its kinds has neither listed nor removed.
+    /// Returns the default kinds that a test which lists its kinds has neither listed nor removed.
     #[doc(hidden)]
     pub fn left_out(&self) -> Vec<Kind> {
         let is_left_out = |kind: &Kind| !self.has(*kind) && !self.rules_out_default(*kind);
@@ -180,6 +165,7 @@ impl Weather {
             Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::with),
             _ => Weather {
                 kinds: self.kinds | bit(kind),
+                implied: self.implied & !bit(kind),
                 freezes: self.freezes || kind == Kind::Clocks,
                 ..self
             },
@@ -191,8 +177,19 @@ impl Weather {
     /// The warning about default kinds that a test leaves out does not name such a kind. Without `Crashes`, the default
     /// also lacks the other kinds that lead to a restart: crash points, graceful restarts and disk errors.
     pub fn without(self, kind: Kind) -> Weather {
+        let mut weather = self.without_only(kind);
+        for default in DURABLE_KINDS {
+            if weather.rules_out_default(default) {
+                weather.kinds &= !(bit(default) & weather.implied);
+            }
+        }
+        weather
+    }
+
+    /// Removes a kind of fault, but none of the defaults that depend on it.
+    pub(crate) fn without_only(self, kind: Kind) -> Weather {
         match kind {
-            Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::without),
+            Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::without_only),
             _ => Weather {
                 kinds: self.kinds & !bit(kind),
                 removed: self.removed | bit(kind),
@@ -306,27 +303,6 @@ impl Weather {
     }
 }
 
-/// Former names.
-impl Weather {
-    /// See [`crash_points`](Weather::crash_points).
-    #[deprecated(since = "0.2.0", note = "renamed to `crash_points`")]
-    pub fn ambushes(self) -> Weather {
-        self.crash_points()
-    }
-
-    /// See [`every_kind`](Weather::every_kind).
-    #[deprecated(since = "0.2.0", note = "renamed to `every_kind`")]
-    pub fn certain(self) -> Weather {
-        self.every_kind()
-    }
-
-    /// See [`max_down`](Weather::max_down).
-    #[deprecated(since = "0.2.0", note = "renamed to `max_down`")]
-    pub fn most_down(self, servers: usize) -> Weather {
-        self.max_down(servers)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -337,6 +313,17 @@ mod tests {
         assert!(listed.left_out().contains(&Kind::SyncErrors));
         let left_out = listed.without(Kind::SyncErrors).left_out();
         assert!(!left_out.contains(&Kind::SyncErrors) && left_out.contains(&Kind::WriteErrors));
+    }
+
+    #[test]
+    fn without_crashes_only_the_restarts_that_the_test_has_named_remain() {
+        for weather in [
+            Weather::default().crash_points().without(Kind::Crashes),
+            Weather::default().without(Kind::Crashes).crash_points(),
+        ] {
+            assert!(weather.has(Kind::CrashPoints) && weather.has(Kind::Pauses));
+            assert!(!weather.has(Kind::Restarts) && !weather.has(Kind::SyncErrors));
+        }
     }
 
     #[test]

@@ -10,26 +10,26 @@ use stormglass::sim::process::{Program, check_tracing};
 
 use crate::{FAILED, Project, assert_has};
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 #[ignore = "another test runs it"]
 async fn linked_process(stage: Stage) {
     stage.world().process("server", || std::io::Result::Ok(()));
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 #[ignore = "another test runs it"]
 async fn executable(stage: Stage) {
     let node = stage.world().exec("job", Program::new("true"));
     stage.world().wait(node).await;
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 #[ignore = "another test runs it"]
 async fn tokio_timer(_: Stage) {
     tokio::time::interval(Duration::from_secs(1)).tick().await;
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 #[ignore = "another test runs it"]
 #[should_panic]
 async fn expected_failure(stage: Stage) {
@@ -43,7 +43,7 @@ fn letters_in_hash_order() -> String {
     std::collections::HashSet::<char>::from_iter('g'..='z').into_iter().flat_map(|it| [it, ' ']).collect()
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 #[ignore = "another test runs it"]
 async fn hash_order(_: Stage) {
     panic!("{}", letters_in_hash_order());

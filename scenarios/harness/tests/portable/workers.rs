@@ -5,19 +5,19 @@ use stormglass::sim::sometimes;
 
 use crate::{Project, assert_has};
 
-#[stormglass::story(edition = 2, native = true)]
+#[stormglass::story(native = true)]
 #[ignore = "another test runs it"]
 async fn aborts(_: Stage) {
     std::process::abort();
 }
 
-#[stormglass::story(edition = 2, native = true)]
+#[stormglass::story(native = true)]
 #[ignore = "another test runs it"]
 async fn spins(_: Stage) {
     while std::hint::black_box(true) {}
 }
 
-#[stormglass::story(edition = 2, native = true)]
+#[stormglass::story(native = true)]
 #[ignore = "another test runs it"]
 async fn never_evaluates(_: Stage) {
     if std::hint::black_box(false) {

@@ -49,7 +49,7 @@ fn invalid_arguments_are_reported_before_files_are_written() {
     assert!(!folder.join("out/mr-out-0").exists());
     assert_eq!(fs::read_to_string(folder.join("full/diary")).unwrap(), "Monday. Rain.");
     for data in ["", "--data w", "--data w.2/"] {
-        let alone = format!("worker --join {} --patience 300ms {data}", free_address());
+        let alone = format!("worker --join {} --timeout 300ms {data}", free_address());
         said(&alone).code(1).stderr("no reply from the coordinator");
     }
     assert_eq!(fs::read_to_string(folder.join("w.1.stormglass-lock")).unwrap(), "my notes");

@@ -147,7 +147,7 @@ fn workers_join_by_address_and_share_no_disk() {
     let coordinator = mapreduce(folder, &line);
     let elsewhere = tempfile::tempdir().unwrap();
     let workers =
-        [1, 2].map(|_| mapreduce(elsewhere.path(), &format!("worker --join {address} --patience 20s")));
+        [1, 2].map(|_| mapreduce(elsewhere.path(), &format!("worker --join {address} --timeout 20s")));
     coordinator.wait().code(0);
     // A worker that starts after the job is done finds no coordinator.
     let asks = format!("asking the coordinator at {address} for work");

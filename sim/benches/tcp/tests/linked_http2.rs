@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::spawn;
 use tokio::time::{sleep, timeout};
 
-#[stormglass::story(edition = 2, from = 0)]
+#[stormglass::story(from = 0)]
 async fn passes(stage: Stage) {
     let world = stage.world();
     let servers = [1, 2, 3].map(|id| world.process(&format!("n{id}"), move || serve(id)));

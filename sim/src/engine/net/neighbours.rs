@@ -24,8 +24,7 @@ impl WorldState {
     /// powered off and the ARP requests for it have timed out.
     pub(super) fn is_unreachable(&self, Endpoint { ends, connection, .. }: &Endpoint) -> bool {
         let peer = &self.nodes[ends.peer.index()];
-        if !connection.is_socket_connecting() || peer.life != NodeStatus::Off || self.rules.lacks_arp_timeouts
-        {
+        if !connection.is_socket_connecting() || peer.life != NodeStatus::Off {
             return false;
         }
         let is_known = self.net.streams.neighbours.contains(&(ends.node, ends.peer));

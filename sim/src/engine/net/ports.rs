@@ -19,6 +19,8 @@ pub(crate) fn open_port(protocol: Protocol, address: SocketAddr) -> io::Result<(
         let binding = Binding::exclusive(address.ip(), Role::Reserved);
         let number = world.claim_port(protocol, node, address.port(), &binding)?;
         let port = world.net.open_port(protocol, node, number, binding);
+        world.nodes[node.index()].observed.has_served_calls |=
+            protocol == Protocol::Call && address.port() != 0;
         if let Some(port) = world.net.ports.get(port).filter(|_| !address.ip().is_loopback()) {
             port.name = PortName::new(protocol, node, number);
         }

@@ -42,9 +42,7 @@ impl WorldState {
     ) -> Key {
         if let Some(settings) = settings {
             connection.configure(settings, self.now);
-            if !self.rules.has_fixed_tcp_buffers {
-                connection.enable_growth();
-            }
+            connection.enable_growth();
             self.resolve_neighbour(ends);
         }
         let endpoint = Endpoint {

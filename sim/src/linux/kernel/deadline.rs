@@ -34,7 +34,7 @@ impl Timeout {
 
 /// Returns whether setting this clock moves the deadlines that are based on it.
 pub(super) fn follows_steps(clock: Clock) -> bool {
-    clock == Clock::Wall && !with_world(|world| world.rules.deadlines_ignore_clock_steps)
+    clock == Clock::Wall
 }
 
 /// A subscription that reports when the running node's wall clock is set.

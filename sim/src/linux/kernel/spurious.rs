@@ -37,7 +37,6 @@ impl Caller<'_> {
             if matches!(world.schedule, Schedule::Fifo | Schedule::Random | Schedule::Asynchronous)
                 || world.stalls.have_ended
                 || waits.get() >= MAX_WAITS
-                || world.rules.lacks_spurious_wakeups
             {
                 return false;
             }

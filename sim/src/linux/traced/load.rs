@@ -3,7 +3,6 @@
 
 use std::cell::Cell;
 
-use crate::engine::with_world;
 use crate::linux::kernel::{Call, Result, errno};
 use crate::linux::syscall::{SYS_EPOLL_WAIT, SYS_POLL, SYS_RENAMEAT, SYS_SELECT, SYS_SENDFILE};
 use crate::linux::timing::{self, nanos};
@@ -20,8 +19,6 @@ pub(super) struct Load {
     /// At least one of the node's threads is busy until this time.
     busy_until: Cell<u64>,
     handoffs: Cell<u64>,
-    /// The node's work allowance: this many useful calls are exempt from throttling.
-    allowance_calls: u64,
     /// The number of calls already taken from the allowance.
     spent_calls: Cell<u64>,
     /// The time at which the current reporting window ends.
@@ -33,11 +30,6 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn new() -> Load {
-        let is_legacy = with_world(|world| world.rules.lacks_work_allowance);
-        Load { allowance_calls: if is_legacy { 0 } else { timing::WORK_ALLOWANCE_CALLS }, ..Load::default() }
-    }
-
     /// Credits the node for the idle time since any of its threads last ran.
     pub(super) fn note_rest(&self, now: u64) {
         let rest = now.saturating_sub(self.busy_until.get()).saturating_sub(nanos(timing::MIN_REST));
@@ -53,8 +45,8 @@ impl Load {
     /// Deducts `calls` from the node's work allowance. Returns whether enough of it was left.
     pub(super) fn spend_allowance(&self, calls: u64) -> bool {
         let spent = self.spent_calls.get() + calls;
-        self.spent_calls.set(spent.min(self.allowance_calls));
-        spent <= self.allowance_calls
+        self.spent_calls.set(spent.min(timing::WORK_ALLOWANCE_CALLS));
+        spent <= timing::WORK_ALLOWANCE_CALLS
     }
 
     /// Counts a call against the rate limit, and returns how long the node has to wait.

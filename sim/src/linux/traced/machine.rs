@@ -173,7 +173,7 @@ impl Machine {
             stops: Stops::new(node),
             initial_vectors: RefCell::default(),
             streams: Streams::new(&first, handle.clone()),
-            load: Load::new(),
+            load: Load::default(),
             stalls: Stalls::new(node, program),
             sightings: Sightings::default(),
             exited: RefCell::default(),

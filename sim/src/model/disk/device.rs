@@ -108,8 +108,6 @@ pub struct Disk {
     pub(super) stalled_until: u64,
     /// The state of the ext4 model, or `None` if the disk uses the POSIX model.
     pub(super) ext4: Option<Box<Ext4>>,
-    /// Whether to disable ext4's rule that a failed journal commit makes the disk read-only.
-    pub(crate) stays_writable: bool,
     /// The file system model under which this disk lost unsynced changes or failed a sync, or
     /// `None` if neither has happened. It is POSIX if any such outcome was outside ext4's rules.
     pub(crate) relied_on: Option<FileSystem>,
@@ -149,7 +147,6 @@ impl Disk {
             write_back_errors: WriteBackErrors::default(),
             stalled_until: 0,
             ext4: None,
-            stays_writable: false,
             relied_on: None,
         }
     }

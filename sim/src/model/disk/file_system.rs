@@ -48,7 +48,6 @@ impl Disk {
 
     /// Sets the file system model. If it changes, everything written so far becomes durable.
     pub fn set_file_system(&mut self, model: FileSystem) {
-        self.stays_writable = false;
         if model == self.file_system() {
             return;
         }

@@ -18,23 +18,14 @@ pub enum Schedule {
     /// ready.
     #[default]
     Random,
-    /// A former schedule; now an alias of [`Pos`](Schedule::Pos).
-    #[deprecated(since = "0.2.0", note = "replaced by `Pos`, which finds more bugs")]
-    Walk,
     /// Partial-order sampling: every event has a random priority, which is drawn again when the event loses a
     /// race (Yuan, Yang and Gu, CAV 2018).
     Pos,
-    /// A former schedule; now an alias of [`PctCp`](Schedule::PctCp).
-    #[deprecated(since = "0.2.0", note = "replaced by `PctCp`, which finds more bugs")]
-    Pct(u8),
     /// Probabilistic concurrency testing over chains of events, in which each event is the cause of the next:
     /// random priorities, with two points at which the highest priority is lowered below all others
     /// (Burckhardt et al., ASPLOS 2010; Ozkan et al., OOPSLA 2018). The bug depth is always 3; the field is
     /// ignored.
     PctCp(u8),
-    /// A former schedule; now an alias of [`PctCp`](Schedule::PctCp).
-    #[deprecated(since = "0.2.0", note = "replaced by `PctCp`, which finds more bugs")]
-    Starve,
     /// The asynchronous model with the oldest candidate first. `explore` varies the order, and its findings
     /// override the choices.
     Asynchronous,
@@ -51,25 +42,23 @@ impl Schedule {
     ];
 
     /// Creates the strategy. `None` for the two schedules that only order ready tasks.
-    #[expect(deprecated, reason = "former schedules mean the nearest one")]
     pub(crate) fn strategy(self) -> Option<Box<dyn Strategy>> {
         Some(match self {
             Schedule::Fifo | Schedule::Random => return None,
-            Schedule::Pos | Schedule::Walk => Box::<Orders>::default(),
-            Schedule::PctCp(_) | Schedule::Pct(_) | Schedule::Starve => Box::<Chains>::default(),
+            Schedule::Pos => Box::<Orders>::default(),
+            Schedule::PctCp(_) => Box::<Chains>::default(),
             Schedule::Asynchronous => Box::new(Asynchronous),
         })
     }
 }
 
 impl fmt::Display for Schedule {
-    #[expect(deprecated, reason = "former schedules have the name of the nearest one")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Schedule::Fifo => "fifo",
             Schedule::Random => "random",
-            Schedule::Pos | Schedule::Walk => "pos",
-            Schedule::PctCp(_) | Schedule::Pct(_) | Schedule::Starve => "pctcp3",
+            Schedule::Pos => "pos",
+            Schedule::PctCp(_) => "pctcp3",
             Schedule::Asynchronous => "asynchronous",
         })
     }
@@ -100,14 +89,8 @@ fn names() -> String {
 impl FromStr for Schedule {
     type Err = ParseScheduleError;
 
-    /// Parses a name. The name of a former schedule selects the nearest one.
     fn from_str(text: &str) -> Result<Schedule, ParseScheduleError> {
-        let name = match text {
-            "walk" => "pos",
-            "pct1" | "pct2" | "pct3" | "pctcp1" | "pctcp2" | "starve" => "pctcp3",
-            name => name,
-        };
-        let named = Schedule::ALL.into_iter().find(|schedule| schedule.to_string() == name);
+        let named = Schedule::ALL.into_iter().find(|schedule| schedule.to_string() == text);
         named.ok_or_else(|| ParseScheduleError(text.to_owned()))
     }
 }
@@ -115,8 +98,13 @@ impl FromStr for Schedule {
 impl TryFrom<String> for Schedule {
     type Error = ParseScheduleError;
 
+    /// Reads a name from a stored file. That of a schedule which no longer exists selects the nearest one.
     fn try_from(text: String) -> Result<Schedule, ParseScheduleError> {
-        text.parse()
+        match &*text {
+            "walk" => Ok(Schedule::Pos),
+            "pct1" | "pct2" | "pct3" | "pctcp1" | "pctcp2" | "starve" => "pctcp3".parse(),
+            name => name.parse(),
+        }
     }
 }
 
@@ -140,15 +128,10 @@ mod tests {
     }
 
     #[test]
-    #[expect(deprecated, reason = "tests them")]
-    fn former_schedules_mean_the_nearest_one() {
-        for (former, name) in
-            [(Schedule::Walk, "walk"), (Schedule::Pct(2), "pct2"), (Schedule::Starve, "starve")]
-        {
-            let nearest: Schedule = name.parse().unwrap();
-            assert!(Schedule::ALL.contains(&nearest), "{name}");
-            assert_eq!(former.to_string(), nearest.to_string());
+    fn only_stored_files_may_name_removed_schedules() {
+        for (name, nearest) in [("walk", "pos"), ("pct2", "pctcp3"), ("starve", "pctcp3")] {
+            assert_eq!(Schedule::try_from(name.to_owned()), nearest.parse());
+            assert!(name.parse::<Schedule>().is_err());
         }
-        assert_eq!("pctcp1".parse(), Ok(Schedule::PctCp(3)));
     }
 }

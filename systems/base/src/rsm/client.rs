@@ -205,16 +205,6 @@ impl Client {
         outcome
     }
 
-    /// Sends one request to the presumed leader.
-    #[deprecated(since = "0.2.0", note = "renamed to `call`")]
-    pub async fn ask<T, R: Request<Reply = Reply<T>>>(
-        &mut self,
-        request: &R,
-        patience: Duration,
-    ) -> CallOutcome<T> {
-        self.call(request, patience).await
-    }
-
     /// Returns the server after the current target.
     fn next_server(&self) -> String {
         let at = self.servers.iter().position(|server| *server == self.target);
@@ -227,7 +217,3 @@ impl Client {
         (untried_servers || tries.pause().await) && !tries.are_over()
     }
 }
-
-/// The outcome of one call.
-#[deprecated(since = "0.2.0", note = "renamed to `CallOutcome`")]
-pub type Heard<T> = CallOutcome<T>;

@@ -38,11 +38,3 @@ pub enum WriteStatus<T = ()> {
     /// The session has executed a later write. This copy was not executed, and its client waits for no answer.
     Past,
 }
-
-/// The identity of a write.
-#[deprecated(since = "0.2.0", note = "renamed to `WriteId`")]
-pub type By = WriteId;
-
-/// A server's answer to one copy of a write.
-#[deprecated(since = "0.2.0", note = "renamed to `WriteStatus`")]
-pub type Once<T = ()> = WriteStatus<T>;

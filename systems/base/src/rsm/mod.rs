@@ -33,10 +33,3 @@ pub use log::{Index, Log, ReadProof, Refusal, ServerId, SubmitError, Term};
 pub use message::{Open, Reply, WriteId, WriteStatus};
 pub use server::{RequestHandler, Route, Sessions};
 pub use state_machine::StateMachine;
-
-#[expect(deprecated, reason = "names of version 0.1.0 stay available")]
-pub use {
-    client::Heard,
-    message::{By, Once},
-    server::Way,
-};

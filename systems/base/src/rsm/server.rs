@@ -70,16 +70,6 @@ impl<L: Log> RequestHandler<L> {
             }
         }
     }
-
-    /// Serves the requests of one type.
-    #[deprecated(since = "0.2.0", note = "renamed to `serve`")]
-    pub fn serves<R, T>(&self, server: &mut Server, route: impl Fn(R) -> Route + 'static)
-    where
-        R: Request<Reply = Reply<T>>,
-        T: DeserializeOwned + Serialize + 'static,
-    {
-        self.serve(server, route);
-    }
 }
 
 /// The session of one client.
@@ -164,10 +154,6 @@ impl<T: Clone + Default> Sessions<T> {
         self.0.is_empty()
     }
 }
-
-/// The way in which a request is executed.
-#[deprecated(since = "0.2.0", note = "renamed to `Route`")]
-pub type Way = Route;
 
 #[cfg(test)]
 mod tests {

@@ -138,12 +138,6 @@ impl Ghost {
         self.first_versions.get(&(key.to_owned(), value.to_owned())).copied()
     }
 
-    /// Returns the first version at which a key had this value.
-    #[deprecated(since = "0.2.0", note = "renamed to `first_version_of`")]
-    pub fn place_of(&self, key: &str, value: &str) -> Option<Version> {
-        self.first_version_of(key, value)
-    }
-
     /// Returns whether this Put returned a definite error.
     pub fn was_refused(&self, key: &str, value: &str, version: Version) -> bool {
         self.refused.contains(&(key.to_owned(), value.to_owned(), version))
@@ -152,12 +146,6 @@ impl Ghost {
     /// Returns for each key the latest value that a client knows, by a Put or a Get.
     pub fn known_to_clients(&self) -> impl Iterator<Item = (&String, &Versioned)> {
         self.known.iter()
-    }
-
-    /// Returns for each key the latest value that a client knows, by a Put or a Get.
-    #[deprecated(since = "0.2.0", note = "renamed to `known_to_clients`")]
-    pub fn told(&self) -> impl Iterator<Item = (&String, &Versioned)> {
-        self.known_to_clients()
     }
 
     /// Returns the holder of a lock: its Acquire returned, and its Release was not called.

@@ -218,15 +218,6 @@ pub fn put_result(answer: Answer, doubt: bool) -> Result<(), PutError> {
     }
 }
 
-/// Returns the result of a versioned put.
-///
-/// # Errors
-/// See [`PutError`].
-#[deprecated(since = "0.2.0", note = "renamed to `put_result`")]
-pub fn told(answer: Answer, doubt: bool) -> Result<(), PutError> {
-    put_result(answer, doubt)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

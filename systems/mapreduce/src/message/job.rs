@@ -44,7 +44,3 @@ pub struct JobInfo {
     /// The interval between pings.
     pub ping_every: std::time::Duration,
 }
-
-/// The description of a job for its workers.
-#[deprecated(since = "0.2.0", note = "renamed to `JobInfo`")]
-pub type Brief = JobInfo;

@@ -14,8 +14,6 @@ use serde::{Deserialize, Serialize};
 
 pub use self::bytes::Bytes;
 pub use self::data::{Answer, CommitOutput, Fetch, Fetched, Piece, ReadInput, WriteOutput};
-#[expect(deprecated, reason = "the old name stays")]
-pub use self::job::Brief;
 pub use self::job::{Input, JobInfo, Split};
 
 /// The random id of a job. It differs even between two runs of the same command. Attempts have the same
@@ -118,13 +116,6 @@ pub enum Assignment {
     UnknownWorker,
 }
 
-#[expect(non_upper_case_globals, reason = "the names of variants")]
-impl Assignment {
-    /// The coordinator does not know this worker; it must join.
-    #[deprecated(since = "0.2.0", note = "renamed to `UnknownWorker`")]
-    pub const Stranger: Assignment = Assignment::UnknownWorker;
-}
-
 /// A regular message, by which the coordinator knows that the worker is alive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ping {
@@ -143,21 +134,6 @@ pub enum Pong {
     Cancel,
     /// The coordinator does not know this worker; it must join.
     UnknownWorker,
-}
-
-#[expect(non_upper_case_globals, reason = "the names of variants")]
-impl Pong {
-    /// Continue.
-    #[deprecated(since = "0.2.0", note = "renamed to `Continue`")]
-    pub const GoOn: Pong = Pong::Continue;
-
-    /// Cancel the running attempt.
-    #[deprecated(since = "0.2.0", note = "renamed to `Cancel`")]
-    pub const Drop: Pong = Pong::Cancel;
-
-    /// The coordinator does not know this worker; it must join.
-    #[deprecated(since = "0.2.0", note = "renamed to `UnknownWorker`")]
-    pub const Stranger: Pong = Pong::UnknownWorker;
 }
 
 /// Counters by name (§4.9).
@@ -253,13 +229,6 @@ pub enum Located {
     },
     /// Cancel this attempt.
     Cancel,
-}
-
-#[expect(non_upper_case_globals, reason = "the names of variants")]
-impl Located {
-    /// Cancel this attempt.
-    #[deprecated(since = "0.2.0", note = "renamed to `Cancel`")]
-    pub const Drop: Located = Located::Cancel;
 }
 
 /// The map outputs that one worker has.

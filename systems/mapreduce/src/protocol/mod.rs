@@ -23,11 +23,7 @@ mod tests;
 pub use coordinator::Coordinator;
 pub use job::{Backups, Effects, Job, Memory, Now, Policy, Progress};
 pub use lines::{LINE_MAX, Lines, TooLong};
-#[expect(deprecated, reason = "the old name stays")]
-pub use pair_buffer::Gather;
 pub use pair_buffer::{PairBuffer, Sorted};
-#[expect(deprecated, reason = "the old name stays")]
-pub use record::Log;
 pub use record::LogRecord;
 pub use run::{Cursor, Damaged, Merge, encode};
 

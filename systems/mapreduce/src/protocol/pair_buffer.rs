@@ -61,10 +61,6 @@ pub struct PairBuffer {
     counts: Vec<(&'static str, u64)>,
 }
 
-/// A buffer for the pairs that a map task emits.
-#[deprecated(since = "0.2.0", note = "renamed to `PairBuffer`")]
-pub type Gather = PairBuffer;
-
 impl PairBuffer {
     /// Makes a buffer for about `capacity` bytes of pairs.
     pub fn new(combines: bool, capacity: usize) -> PairBuffer {
@@ -106,12 +102,6 @@ impl PairBuffer {
     /// Returns an [`Emit`] for the map function of `app`, which adds to this buffer.
     pub fn emitter<'a>(&'a mut self, app: &'a dyn Application) -> BufferEmitter<'a> {
         BufferEmitter { buffer: self, app }
-    }
-
-    /// Returns an [`Emit`] for the map function of `app`, which adds to this buffer.
-    #[deprecated(since = "0.2.0", note = "renamed to `emitter`")]
-    pub fn of<'a>(&'a mut self, app: &'a dyn Application) -> BufferEmitter<'a> {
-        self.emitter(app)
     }
 
     /// Returns the counters of the application, and the number of emitted pairs.

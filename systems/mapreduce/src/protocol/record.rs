@@ -75,7 +75,3 @@ pub enum LogRecord {
         at_work: bool,
     },
 }
-
-/// A change of the coordinator's state.
-#[deprecated(since = "0.2.0", note = "renamed to `LogRecord`")]
-pub type Log = LogRecord;

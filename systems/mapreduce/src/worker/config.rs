@@ -16,16 +16,8 @@ use crate::spec::Probe;
 /// A callback that is awaited before each task, by which a story can delay tasks or crash the worker.
 pub type BeforeTask = Rc<dyn Fn(Task) -> LocalBoxFuture<'static, ()>>;
 
-/// A callback that is awaited before each task, by which a story can delay tasks or crash the worker.
-#[deprecated(since = "0.2.0", note = "renamed to `BeforeTask`")]
-pub type Toil = BeforeTask;
-
 /// A callback that receives the description of each job that a worker joins.
 pub type OnJoin = Rc<dyn Fn(&JobInfo)>;
-
-/// A callback that receives the description of each job that a worker joins.
-#[deprecated(since = "0.2.0", note = "renamed to `OnJoin`")]
-pub type Joining = OnJoin;
 
 /// The configuration of a worker.
 #[derive(Clone)]

@@ -42,8 +42,6 @@ use crate::message::{
 };
 
 pub use config::{BeforeTask, Config, Error, OnJoin};
-#[expect(deprecated, reason = "the old names stay")]
-pub use config::{Joining, Toil};
 use map_output::MapOutputs;
 
 /// Why an attempt did not complete.

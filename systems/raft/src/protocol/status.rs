@@ -65,12 +65,6 @@ impl Raft {
         self.handed_out
     }
 
-    /// Former name of [`Raft::handed_out`].
-    #[deprecated(since = "0.2.0", note = "renamed to `handed_out`")]
-    pub fn applied_handed(&self) -> Index {
-        self.handed_out
-    }
-
     /// Returns the last index of the log, which is the snapshot's if no entry follows it.
     pub fn last_index(&self) -> Index {
         self.log.last_index()

@@ -54,14 +54,6 @@ pub use config::{Config, MakeMachine, Serve, SnapshotPolicy};
 pub use proposal_queue::{ProposalQueue, Status, SubmitError};
 pub use stormglass_base::rsm::StateMachine;
 
-/// Former name of [`ProposalQueue`].
-#[deprecated(since = "0.2.0", note = "renamed to `ProposalQueue`")]
-pub type Door = ProposalQueue;
-
-/// Former name of [`MakeMachine`].
-#[deprecated(since = "0.2.0", note = "renamed to `MakeMachine`")]
-pub type Machine<S> = MakeMachine<S>;
-
 /// Why a server stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

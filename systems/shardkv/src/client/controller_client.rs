@@ -101,15 +101,6 @@ impl ControllerClient {
         Ok(self.call(&request).await??)
     }
 
-    /// Requests any change of the configuration.
-    ///
-    /// # Errors
-    /// See [`ControllerError`].
-    #[deprecated(since = "0.2.0", note = "renamed to `change`")]
-    pub async fn decree(&mut self, rule: ConfigChange) -> Result<Num, ControllerError> {
-        self.change(rule).await
-    }
-
     /// Returns the identity of the last request.
     pub fn last(&self) -> RequestId {
         self.last

@@ -77,16 +77,4 @@ impl PutCall {
         let certain = !self.doubt || self.bugs.has(Bug::TimeoutMeansFailed);
         if certain { PutError::NotDone } else { PutError::Unknown }
     }
-
-    /// Records that the last message was not answered.
-    #[deprecated(since = "0.2.0", note = "renamed to `unanswered`")]
-    pub fn silence(&mut self) {
-        self.unanswered();
-    }
-
-    /// Returns the error of a put that was given up without an answer.
-    #[deprecated(since = "0.2.0", note = "renamed to `timeout_error`")]
-    pub fn given_up(&self) -> PutError {
-        self.timeout_error()
-    }
 }

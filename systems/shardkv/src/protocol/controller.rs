@@ -60,13 +60,4 @@ impl Controller {
         self.answered.insert(by.clerk, Answered { number: by.number, answer: answer.clone() });
         answer
     }
-
-    /// Executes a request once.
-    ///
-    /// # Errors
-    /// Returns the reason if the configuration was not changed.
-    #[deprecated(since = "0.2.0", note = "renamed to `change`")]
-    pub fn decree(&mut self, request: &ChangeConfig, bugs: Bugs, salt: u64) -> Result<Num, InvalidChange> {
-        self.change(request, bugs, salt)
-    }
 }

@@ -164,36 +164,6 @@ impl Lease {
     fn put(&self, version: Version) -> LeaseStep {
         LeaseStep::Put(Grant { holder: Some(self.holder), duration: self.config.duration }, version)
     }
-
-    /// Returns the next step after the stored lease was read.
-    #[deprecated(since = "0.2.0", note = "renamed to `after_read`")]
-    pub fn saw(&mut self, found: Option<(Grant, Version)>, now: Duration) -> LeaseStep {
-        self.after_read(found, now)
-    }
-
-    /// Returns the next step after a put.
-    #[deprecated(since = "0.2.0", note = "renamed to `after_put`")]
-    pub fn tried(
-        &mut self,
-        version: Version,
-        sent: Duration,
-        now: Duration,
-        outcome: Result<(), PutError>,
-    ) -> LeaseStep {
-        self.after_put(version, sent, now, outcome)
-    }
-
-    /// Returns whether the lease is held and no other controller can have taken it yet.
-    #[deprecated(since = "0.2.0", note = "renamed to `is_valid`")]
-    pub fn stands(&self, now: Duration) -> bool {
-        self.is_valid(now)
-    }
-
-    /// Returns the time at which the lease should be renewed.
-    #[deprecated(since = "0.2.0", note = "renamed to `renewal_due`")]
-    pub fn due(&self) -> Duration {
-        self.renewal_due()
-    }
 }
 
 #[cfg(test)]

@@ -23,11 +23,3 @@ pub use group::{Answer, Arriving, Command, Effect, Effects, Group, Phase, Slot};
 pub use lease::{Grant, Lease, LeaseConfig, LeaseStep};
 pub(super) use moves::unchanged;
 pub use moves::{Outgoing, Progress};
-
-/// One effect of a command, for the observer.
-#[deprecated(since = "0.2.0", note = "renamed to `Effect`")]
-pub type Seen = Effect;
-
-/// How far a group has carried out its configuration.
-#[deprecated(since = "0.2.0", note = "renamed to `Progress`")]
-pub type Shape = Progress;

@@ -56,12 +56,6 @@ impl Group {
         Progress { num: self.config.num, settled: self.is_settled(), outgoing }
     }
 
-    /// Returns how far the group has carried out its configuration.
-    #[deprecated(since = "0.2.0", note = "renamed to `progress`")]
-    pub fn shape(&self) -> Progress {
-        self.progress()
-    }
-
     /// Returns a part of a shard that is frozen for configuration `num`.
     pub fn frozen(&self, shard: Shard, num: Num, from: u64) -> Option<Part> {
         match self.slots.get(shard) {

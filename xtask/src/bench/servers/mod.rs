@@ -69,8 +69,6 @@ impl Cluster {
     /// Returns the example's story file, with its random faults replaced by the benchmark's sequence.
     fn story(&self) -> Result<String, String> {
         let text = read_example(&format!("{}.toml", self.example))?;
-        // The first edition gives all seeds the same load, and released versions can read it.
-        let text = text.replace("edition = 3", "");
         let (head, check) = text.split_once("[check]").ok_or("an example has no check")?;
         let head = head.split_once("[faults]").map_or(head, |(before, _)| before);
         Ok(format!("{head}[faults]\nsequence = [{}]\n[check]{check}", self.faults))

@@ -10,7 +10,6 @@ use stormglass_checker::models::{
     priority_queue::PriorityQueue, queue::Queue, register::Register, set::Set, stack::Stack,
     versioned_kv::VersionedKv,
 };
-use stormglass_checker::page::{self, About};
 use stormglass_checker::{Budget, check_detailed, draw};
 
 /// A small budget, so that hard inputs end soon.
@@ -90,9 +89,5 @@ where
         if let Some(counterexample) = judgement.verdict.counterexample() {
             assert!(!draw(model, history, counterexample, 80).is_empty());
         }
-        let about = About { title: "h", model: "any", timed: recorded.timed };
-        #[expect(deprecated, reason = "the released renderer must keep working")]
-        let html = page::page(model, history, &judgement.verdict, &about);
-        assert!(html.len() <= page::LARGEST);
     }
 }

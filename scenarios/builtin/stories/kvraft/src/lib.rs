@@ -18,6 +18,7 @@ pub fn system() -> System {
         .role::<serve::Serve>("server", "Run one server of a cluster that replicates a key/value store")
         .client::<Client>("Read and write keys")
         .cluster(cluster)
+        .cluster_tests(&["kvraft/swarm", "kvraft/generic"])
         .known_failure("a deposed leader serves stale reads", "reads-locally")
 }
 

@@ -233,17 +233,12 @@ fn sample(inputs: &[Input], parts: u32) -> Result<Vec<Bytes>, CommandError> {
     Ok(boundaries(lines, parts))
 }
 
-/// Parses a size of at least one byte: `4096`, `32K`, `64M`, `1G`.
+/// Parses a size of at least one byte, and small enough that sums of sizes do not overflow.
 pub(crate) fn size(text: &str) -> Result<u64, String> {
-    let wrong = || format!("'{text}' is not a size: write 4096, 32K, 64M or 1G");
-    let (digits, shift) = match text.char_indices().next_back() {
-        Some((at, 'K' | 'k')) => (&text[..at], 10),
-        Some((at, 'M' | 'm')) => (&text[..at], 20),
-        Some((at, 'G' | 'g')) => (&text[..at], 30),
-        _ => (text, 0),
-    };
-    let number: u64 = digits.parse().map_err(|_| wrong())?;
-    number.checked_mul(1 << shift).filter(|bytes| (1..=1 << 50).contains(bytes)).ok_or_else(wrong)
+    match stormglass_harness::internal::bytes(text)? {
+        size if size > 1 << 50 => Err(format!("'{text}' is not a size of at most 1P")),
+        size => Ok(size),
+    }
 }
 
 /// Parses an address at which workers can reach this host.
@@ -269,7 +264,7 @@ mod tests {
             (size("4096"), size("32K"), size("64M"), size("1g")),
             (Ok(4096), Ok(32 << 10), Ok(64 << 20), Ok(1 << 30))
         );
-        for bad in ["", "0", "M", "1T", "-1", "1.5M", "99999999999999G", "é"] {
+        for bad in ["", "0", "M", "2P", "-1", "99999999999999G", "é"] {
             assert!(size(bad).unwrap_err().contains(&format!("'{bad}'")), "{bad}");
         }
     }

@@ -17,5 +17,6 @@ pub fn system() -> System {
         .bugs::<Bug>()
         .command::<command::MapReduce>("Run map and reduce tasks over files, with worker processes")
         .cluster(cluster::cluster)
+        .cluster_tests(&["mapreduce/swarm"])
         .known_failure("a reducer's partial output is visible under the final file name", "writes-final-name")
 }

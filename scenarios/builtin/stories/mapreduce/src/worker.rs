@@ -39,7 +39,7 @@ pub(crate) struct Worker {
     #[arg(long, value_name = "SIZE", default_value = "64M", value_parser = size)]
     memory: u64,
     /// How long the worker waits for an unresponsive coordinator before it exits
-    #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "60s", value_parser = duration)]
+    #[arg(long = "timeout", value_name = "TIME", default_value = "60s", value_parser = duration)]
     patience: Duration,
     /// The coordinator's input files are on this host, at the same paths
     #[arg(long, hide = true)]
@@ -60,7 +60,7 @@ impl Worker {
             None => {
                 let all = std::env::temp_dir();
                 remove_dead_directories(&all);
-                all.join(format!("{TEMPORARY}{}", std::process::id()))
+                tempfile::Builder::new().prefix(TEMPORARY).tempdir_in(all)?.keep()
             }
         };
         let _lock = lock(&directory, listen)?;

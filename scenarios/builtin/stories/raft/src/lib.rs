@@ -23,6 +23,7 @@ pub fn system() -> System {
         .role::<serve::Serve>("server", "Run one server of a cluster that replicates an append-only list")
         .client::<client::Client>("Append to the list and read it; administer any cluster replicated by Raft")
         .cluster(cluster)
+        .cluster_tests(&["raft/swarm", "raft/generic", "raft/sessions_survive"])
         .known_failure(
             "an entry from an earlier term is committed by counting replicas, then overwritten (figure 8)",
             "commits-old-terms",

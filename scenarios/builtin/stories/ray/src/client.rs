@@ -32,7 +32,7 @@ pub(crate) struct Client {
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
     /// Timeout for the whole program
-    #[arg(long = "timeout", alias = "patience", value_name = "TIME", default_value = "10min", value_parser = duration)]
+    #[arg(long = "timeout", value_name = "TIME", default_value = "10min", value_parser = duration)]
     patience: Duration,
     /// Write the result to FILE, too
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Prefixed("height ")))]

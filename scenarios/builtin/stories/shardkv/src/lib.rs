@@ -20,6 +20,7 @@ pub fn system() -> System {
         .role::<serve::Group>("group", group)
         .client::<client::Client>("Read and write keys; add and remove groups, and move shards")
         .cluster(cluster)
+        .cluster_tests(&["shardkv/swarm", "shardkv/swarm_controllers", "shardkv/generic"])
         .known_failure("a write is lost during a shard migration", "frozen-takes-writes")
 }
 

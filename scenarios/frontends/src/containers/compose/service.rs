@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use stormglass_harness::internal::recording;
+use stormglass_harness::internal::{bytes_or_zero, duration_or_zero};
 use stormglass_sim::inputs;
 use stormglass_sim::process::container::Limit;
 
@@ -349,9 +350,7 @@ fn healthcheck(node: &Node) -> Result<Healthcheck> {
         ),
         None => None,
     };
-    let time = |it: &Node| {
-        humantime::parse_duration(it.text()?).map_err(|_| it.mistake("expected a time, such as 1m30s"))
-    };
+    let time = |it: &Node| duration_or_zero(it.text()?).map_err(|why| it.mistake(why));
     Ok(Healthcheck { test, timeout: node.get("timeout").map(time).transpose()? })
 }
 
@@ -377,14 +376,11 @@ fn deploy_policy(node: &Node) -> Result<Option<Policy>> {
     })
 }
 
-/// Reads a size, whose units are all powers of 1024. 0 is no limit.
+/// Reads a size, whose units are all powers of 1024. 0 and -1 are no limit.
 fn size(node: &Node) -> Result<Option<u64>> {
-    let text = node.text()?.to_lowercase();
-    let number = text.trim_end_matches(char::is_alphabetic);
-    let power = ["", "k", "m", "g", "t"]
-        .iter()
-        .position(|unit| *unit == text[number.len()..].trim_end_matches(['i', 'b']));
-    let parsed = number.trim().parse::<f64>().ok().zip(power);
-    let (number, power) = parsed.ok_or_else(|| node.mistake("expected a size, such as 512m"))?;
-    Ok(Some((number * (1u64 << (10 * power)) as f64) as u64).filter(|bytes| *bytes > 0))
+    if node.text()? == "-1" {
+        return Ok(None);
+    }
+    let bytes = bytes_or_zero(node.text()?).map_err(|why| node.mistake(why))?;
+    Ok((bytes > 0).then_some(bytes))
 }

@@ -80,15 +80,17 @@ fn a_file_of_variables_has_quotes_and_comments() {
 }
 
 #[test]
-fn encodings_and_line_ends_make_no_difference() {
+fn a_byte_order_mark_and_line_ends_make_no_difference() {
     for text in ["a: é\n", "\u{feff}a: é\r\n", "a: é\r"] {
-        let narrow =
-            [u16::to_le_bytes, u16::to_be_bytes].map(|unit| text.encode_utf16().flat_map(unit).collect());
-        let wide = [u32::to_le_bytes, u32::to_be_bytes]
-            .map(|unit| text.chars().map(u32::from).flat_map(unit).collect());
-        for bytes in [narrow, wide, [text.into(), b"a: \xe9\n".to_vec()]].concat() {
-            assert_eq!(text::decode(&bytes).unwrap(), "a: é\n");
-        }
+        assert_eq!(text::decode(text.as_bytes()).unwrap(), "a: é\n");
+    }
+}
+
+#[test]
+fn other_encodings_are_refused_by_name() {
+    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    for bytes in [utf16("\u{feff}a: b"), utf16("a: b"), b"a: \xe9\n".to_vec()] {
+        assert!(text::decode(&bytes).unwrap_err().contains("not UTF-8"));
     }
 }
 

@@ -1,4 +1,4 @@
-//! The small languages of Compose: encodings, `${VARIABLES}`, files of variables, and command lines.
+//! The small languages of Compose: `${VARIABLES}`, files of variables, and command lines.
 
 use std::collections::BTreeMap;
 
@@ -8,27 +8,11 @@ const MAX_DEPTH: u32 = 32;
 
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Decodes UTF-8, UTF-16, UTF-32 or else Latin-1, and ends all lines with `\n`. As in YAML, the first character tells the width.
+/// Returns the text of a file without its byte order mark, and ends all lines with `\n`.
 pub(super) fn decode(bytes: &[u8]) -> Result<String, String> {
-    let narrow = |unit: fn([u8; 2]) -> u16| match bytes.as_chunks() {
-        (units, []) => char::decode_utf16(units.iter().copied().map(unit)).map(Result::ok).collect(),
-        _ => None,
-    };
-    let wide = |unit: fn([u8; 4]) -> u32| match bytes.as_chunks() {
-        (units, []) => units.iter().copied().map(unit).map(char::from_u32).collect(),
-        _ => None,
-    };
-    let text: Option<String> = match bytes {
-        [0, 0, ..] => wide(u32::from_be_bytes),
-        [_, _, 0, 0, ..] => wide(u32::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, ..] => narrow(u16::from_be_bytes),
-        [0xff, 0xfe, ..] | [_, 0, ..] => narrow(u16::from_le_bytes),
-        _ => Some(
-            String::from_utf8(bytes.to_vec())
-                .unwrap_or_else(|_| bytes.iter().copied().map(char::from).collect()),
-        ),
-    };
-    let text = text.filter(|text| !text.contains('\0')).ok_or("it is no text; save it as UTF-8")?;
+    // UTF-16 without a byte order mark can be valid UTF-8, in which every other character is a NUL.
+    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    let text = text.ok_or("it is not UTF-8; save it as UTF-8")?;
     Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
 }
 

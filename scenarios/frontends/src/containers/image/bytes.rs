@@ -10,16 +10,8 @@ use sha2::{Digest, Sha256};
 const GZIP: &[u8] = b"\x1f\x8b";
 const ZSTD: &[u8] = b"\x28\xb5\x2f\xfd";
 
-fn hex(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .flat_map(|byte| [byte >> 4, byte & 15])
-        .filter_map(|it| char::from_digit(it.into(), 16))
-        .collect()
-}
-
 pub(super) fn sha256(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
+    hex::encode(Sha256::digest(bytes))
 }
 
 /// Returns the digits of a digest, which are safe as the name of a file.
@@ -45,7 +37,7 @@ impl<R: Read> Hashed<R> {
     /// Reads the rest, and compares the digest of all bytes.
     pub(super) fn verify(mut self, expected: Option<&str>) -> io::Result<()> {
         io::copy(&mut self, &mut io::sink())?;
-        let found = format!("sha256:{}", hex(&self.hash.finalize()));
+        let found = format!("sha256:{}", hex::encode(self.hash.finalize()));
         match expected.filter(|expected| *expected != found) {
             Some(expected) => {
                 Err(io::Error::other(format!("it is damaged: its digest is {found}, not {expected}")))

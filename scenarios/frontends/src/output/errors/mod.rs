@@ -1,5 +1,6 @@
 //! Finds the reasons for a program's exit in its output: panics, exceptions and error messages.
 
+mod fatal;
 mod go;
 mod lines;
 mod python;
@@ -10,9 +11,9 @@ pub(super) mod uncaught;
 use stormglass_harness::internal::ErrorOrigin;
 use stormglass_sim::process::Stream;
 
+use self::fatal::fatal_message;
 use self::lines::Line;
 use super::native_stacks::is_part_of_stack;
-use super::released::fatal_message;
 use super::text::{contains_any, indentation, starts_with_any};
 pub(super) use go::Races;
 pub(super) use lines::{is_exit_notice, mentions_retry, names_obstacle};
@@ -38,7 +39,7 @@ pub(super) struct Errors {
     last_complaint: Option<Line>,
     /// The last line that was not blank, without its indentation.
     previous: String,
-    /// Whether native stack traces are ignored. Version 0.2.2 took their lines for messages.
+    /// Whether native stack traces are ignored. Their lines look like messages.
     skips_stacks: bool,
 }
 

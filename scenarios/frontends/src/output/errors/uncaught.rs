@@ -125,11 +125,6 @@ impl Uncaught {
         subject
     }
 
-    /// Returns whether this is a report of Perl or Ruby.
-    pub(crate) fn is_plain(&self) -> bool {
-        self.plain.is_some()
-    }
-
     pub(crate) fn origin(&self) -> ErrorOrigin {
         self.plain
             .as_ref()

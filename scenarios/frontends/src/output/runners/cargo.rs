@@ -7,7 +7,7 @@ use stormglass_sim::process::Stream;
 
 use super::{MAX_FAILURES, Results, Runner, test};
 use crate::output::errors::Errors;
-use crate::output::released::name_in;
+use crate::output::test_names::name_in;
 use crate::output::text::{is_number, starts_with_any};
 
 /// The state of one test program.

@@ -5,7 +5,7 @@ use stormglass_sim::process::Stream;
 
 use super::{MAX_FAILURES, Results, Runner, test, without_long_numbers};
 use crate::output::errors::{Errors, mentions_retry};
-use crate::output::released::after_place;
+use crate::output::test_names::after_place;
 use crate::output::text::{indentation, is_listed, starts_with_any, words};
 
 /// Go prints `t.Log` and `t.Error` alike. A message with one of these words is taken for an error.

@@ -4,7 +4,7 @@ use stormglass_harness::internal::{ErrorOrigin, FailedTest};
 
 use super::{Results, Runner, summary, test, without_long_numbers};
 use crate::output::errors::StackTrace;
-use crate::output::released::name_in;
+use crate::output::test_names::name_in;
 use crate::output::text::{contains_any, file_and_column, indentation, is_number};
 
 /// The separator between the names of a suite and of its test.
@@ -26,9 +26,9 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    pub(super) fn new<'a>(name: &str, former_names: impl IntoIterator<Item = &'a str>) -> Failure {
+    pub(super) fn new<'a>(name: &str, short_names: impl IntoIterator<Item = &'a str>) -> Failure {
         Failure {
-            test: test(&without_long_numbers(name), former_names),
+            test: test(&without_long_numbers(name), short_names),
             trace: None,
             statement: None,
             expects_cause: false,
@@ -76,7 +76,7 @@ impl Runner for Jest {
     fn read(&mut self, line: &str, results: &mut Results) {
         if let Some(name) = line.strip_prefix("  ● ") {
             self.finish(results);
-            self.current = name_in(line).map(|former| Failure::new(name, [former]));
+            self.current = name_in(line).map(|short| Failure::new(name, [short]));
         } else if line.starts_with("Jest: ") && line.contains("threshold") {
             results.abort(vec![ErrorOrigin::of(line)]);
         } else if indentation(line) == 0 {

@@ -1,7 +1,7 @@
 //! Reads the failed tests from the output of test runners, and decides whether they explain the exit.
 //!
 //! Every reader sees every line, because a script may start several runners. The tests of a runner
-//! without a reader here are those that `released` finds.
+//! without a reader here are those that `test_names` finds.
 
 mod cargo;
 mod go;
@@ -81,12 +81,12 @@ impl Runners {
         }
     }
 
-    /// Returns the report, given the test names and assertions that `released` has found.
+    /// Returns the report, given the test names and assertions that `test_names` has found.
     pub(super) fn finish(mut self, names: &[String], assertions: &BTreeMap<String, String>) -> TestReport {
         self.each(|runner, results| runner.finish(results));
         let mut results = self.results;
         for name in names {
-            if !results.report.failures.iter().any(|test| test.former_names.contains(name)) {
+            if !results.report.failures.iter().any(|test| test.short_names.contains(name)) {
                 let cause = assertions.get(name).map(|text| ErrorOrigin::of(headline(text)));
                 results.add(
                     FailedTest { has_exact_name: false, ..test(name, [&**name]) },
@@ -97,7 +97,7 @@ impl Runners {
         let mut report = results.report;
         for test in &mut report.failures {
             // Show the whole message, with its values, if it is about the same error.
-            let whole = test.former_names.iter().find_map(|name| assertions.get(name));
+            let whole = test.short_names.iter().find_map(|name| assertions.get(name));
             if let Some(whole) =
                 whole.filter(|whole| test.assertion.as_ref().is_none_or(|it| whole.starts_with(it)))
             {
@@ -107,7 +107,7 @@ impl Runners {
         // The violation names the first of `names`, so that test is the main failure.
         report
             .failures
-            .sort_by_cached_key(|test| names.iter().take_while(|it| !test.former_names.contains(it)).count());
+            .sort_by_cached_key(|test| names.iter().take_while(|it| !test.short_names.contains(it)).count());
         report.has_unnamed |= results.counted > results.named;
         report.other_errors.extend(results.afterwards.iter().flat_map(Errors::clear_reasons));
         report
@@ -153,11 +153,11 @@ impl Results {
 }
 
 /// Returns a failed test without a cause.
-fn test<'a>(name: &str, former_names: impl IntoIterator<Item = &'a str>) -> FailedTest {
+fn test<'a>(name: &str, short_names: impl IntoIterator<Item = &'a str>) -> FailedTest {
     FailedTest {
         name: name.to_owned(),
         has_exact_name: true,
-        former_names: former_names.into_iter().map(|name| format!("{name:.200}")).collect(),
+        short_names: short_names.into_iter().map(|name| format!("{name:.200}")).collect(),
         ..FailedTest::default()
     }
 }

@@ -6,7 +6,7 @@ use stormglass_sim::process::Stream;
 use super::javascript::{Failure, MAX_DEPTH, SEPARATOR};
 use super::{MAX_FAILURES, Results, Runner};
 use crate::output::errors::Errors;
-use crate::output::released::name_in;
+use crate::output::test_names::name_in;
 use crate::output::text::{indentation, starts_with_any};
 
 /// Reports a failure. If a whole file has failed, Node says only "test failed", and `printed` has the
@@ -175,10 +175,10 @@ impl Spec {
                 .filter(|(_, time)| time.contains("ms)"))
                 .map_or(title, |(name, _)| name);
             let path = Vec::from_iter(self.suites.iter().take(depth).map(String::as_str).chain([name]));
-            let former_names = name_in(text).into_iter().chain(path[0].split(" (").next());
+            let short_names = name_in(text).into_iter().chain(path[0].split(" (").next());
             self.entries.push(Entry {
                 title: text.to_owned(),
-                failure: Failure::new(&path.join(SEPARATOR), former_names),
+                failure: Failure::new(&path.join(SEPARATOR), short_names),
                 printed: self.printed.take().map(|it| it.causes()).unwrap_or_default(),
                 has_subtests: self.suites.get(depth).is_some_and(|suite| suite == name),
             });

@@ -4,7 +4,7 @@ use stormglass_harness::internal::ErrorOrigin;
 
 use super::{MAX_FAILURES, Results, Runner, headline, summary, test};
 use crate::output::errors::Traceback;
-use crate::output::released::{after_place, between_rulers, name_in};
+use crate::output::test_names::{after_place, between_rulers, name_in};
 use crate::output::text::{contains_any, starts_with_any, words};
 
 /// Drops the generated part of an assertion's message if its source line is known. That part
@@ -112,7 +112,7 @@ impl Pytest {
             None if kind == "ERROR" => {
                 Vec::from_iter(end.map(|at| ErrorOrigin::of(headline(&entry[at + " - ".len()..]))))
             }
-            // `released` reads the formats that have no sections.
+            // `test_names` reads the formats that have no sections.
             None => return,
         };
         let name = if kind == "ERROR" { &format!("{name} (error)") } else { name };

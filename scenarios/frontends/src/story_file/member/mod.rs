@@ -317,16 +317,11 @@ impl Member {
 
     /// Builds the program for `command`, with this member's environment variables and files.
     pub(super) fn program(&self, command: &Command, stage: &Stage, settings: &Settings) -> Program {
-        self.rewritten_program(command, stage, &|text| settings.fill(text, &self.settings, stage))
+        self.rewritten_program(command, &|text| settings.fill(text, &self.settings, stage))
     }
 
     /// Does the same, but `fill` returns each argument and environment variable as the program gets it.
-    pub(super) fn rewritten_program(
-        &self,
-        command: &Command,
-        stage: &Stage,
-        fill: &dyn Fn(&String) -> String,
-    ) -> Program {
+    pub(super) fn rewritten_program(&self, command: &Command, fill: &dyn Fn(&String) -> String) -> Program {
         let mut program = Program::new(command.path())
             .args(command.arguments.iter().map(fill))
             .current_dir(WORKING_DIRECTORY)
@@ -342,13 +337,8 @@ impl Member {
         if let Some(base) = &self.base {
             return self.contain(base, command, program);
         }
-        let keeps_times = stage.context().switches().keeps_file_times;
         for (path, file) in &self.files {
-            program = program.dated_file(
-                path,
-                &file.content,
-                self.file_times.get(path).copied().filter(|_| keeps_times),
-            );
+            program = program.dated_file(path, &file.content, self.file_times.get(path).copied());
         }
         program =
             self.modes.iter().fold(program, |program, it| program.mode(&it.path, it.bits, it.is_folder));

@@ -43,7 +43,7 @@ impl Weights {
             "[workload] needs a [[client]] with `adapter`",
         )?;
         let workload = check.filter(|_| has_adapter).and_then(|check| workload_of(check).ok());
-        let values = file.edition.has_strict_defaults.then_some(Values::Distinctive);
+        let values = Some(Values::Distinctive);
         let Some(table) = file.workload.as_ref().map(|table| table.get_ref()) else {
             return Ok(Weights { values, ..Weights::default() });
         };

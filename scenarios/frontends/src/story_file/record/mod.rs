@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use clap::Args;
 use stormglass_harness::internal::{
-    CommandError, CommandResult, duration, print_note, printable, shell_word,
+    CommandError, CommandResult, duration, duration_or_zero, print_note, printable, shell_word,
 };
 
 use self::addresses::Address;
@@ -64,17 +64,11 @@ struct Times {
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
     time: Duration,
     /// Pause between the workload and the final reads
-    #[arg(long, value_name = "DURATION", value_parser = pause, default_value = "5s")]
+    #[arg(long, value_name = "DURATION", value_parser = duration_or_zero, default_value = "5s")]
     recovery: Duration,
     /// Time for which a probe or a final read is retried
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
     final_timeout: Duration,
-}
-
-/// Parses a duration that may be zero.
-fn pause(text: &str) -> Result<Duration, String> {
-    duration(text)
-        .or_else(|error| humantime::parse_duration(text).ok().filter(Duration::is_zero).ok_or(error))
 }
 
 impl Record {

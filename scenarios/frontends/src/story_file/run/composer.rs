@@ -94,9 +94,10 @@ impl Composer {
     /// Crashing such a node would destroy its record of what the system has acknowledged.
     fn spare_test_nodes(&self) {
         let setup = self.run.setup;
-        let Some(storm) = setup.storm.as_ref().filter(|_| !setup.templates.has_explicit_targets) else {
+        if setup.templates.has_explicit_targets {
             return;
-        };
+        }
+        let storm = &setup.storm;
         let commands = || setup.templates.selected.iter().flat_map(|template| &template.commands);
         let running = storm.nodes.iter().filter(|at| !self.nodes[**at].service.is_done.get());
         let (spared, servers): (Vec<usize>, Vec<usize>) = running.partition(|at| {

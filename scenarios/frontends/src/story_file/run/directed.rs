@@ -99,7 +99,7 @@ impl Directed {
         };
         let (sender, lines) = unbounded_channel();
         let ends = sender.clone();
-        let program = adapter.rewritten_program(&adapter.run, &run.stage, &rewrite).piped_stdin();
+        let program = adapter.rewritten_program(&adapter.run, &rewrite).piped_stdin();
         let program = program.on_exit(move |_| _ = ends.send(None)).on_line(move |stream, line| {
             if let Some(line) = object_of(line).filter(|_| stream == Stream::Stdout) {
                 _ = sender.send(Some(line.to_vec()));

@@ -27,7 +27,7 @@ pub(super) fn prepare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
         let Some(failover) = &node.member.failover else { continue };
         run.world.point_name_at(&failover.name, node.id);
         let is_copy = |at: &usize| nodes[*at].member.host.group == node.member.host.group;
-        let may_hold = |at: &usize| run.setup.storm.iter().any(|storm| storm.nodes.contains(at));
+        let may_hold = |at: &usize| run.setup.storm.nodes.contains(at);
         let copies = Vec::from_iter((first..nodes.len()).filter(is_copy).filter(may_hold));
         if copies.contains(&first) {
             names.push(MovableName {

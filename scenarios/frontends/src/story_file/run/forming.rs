@@ -27,14 +27,12 @@ struct EarlyFaults {
 
 /// Returns whether some seeds of a story may have faults before the storm.
 pub(super) fn allows_early_faults(setup: &Setup) -> bool {
-    setup.storm.is_some()
-        && !setup.conditions.contains(&SeedCondition::FormedCluster)
-        && obstacle_to_early_faults(setup).is_none()
+    !setup.conditions.contains(&SeedCondition::FormedCluster) && obstacle_to_early_faults(setup).is_none()
 }
 
 fn obstacle_to_early_faults(setup: &Setup) -> Option<&'static str> {
     let has_setup = setup.clients.iter().any(|client| client.phase == Phase::Setup);
-    if setup.storm.as_ref().is_some_and(|storm| !storm.may_begin_early) {
+    if !setup.storm.may_begin_early {
         Some("`after` says when the faults begin")
     } else if !setup.application.is_empty() {
         Some("the story tests an `application`")
@@ -91,7 +89,9 @@ impl Run {
 
     /// Returns whether the story has random faults, and this seed has the condition `formed`.
     pub(super) fn starts_formed(&self) -> bool {
-        self.setup.storm.as_ref().is_some_and(|storm| !storm.kinds.is_empty() && storm.sequence.is_empty())
+        let storm = &self.setup.storm;
+        !storm.kinds.is_empty()
+            && storm.sequence.is_empty()
             && self.stage.context().conditions.starts_formed()
     }
 
@@ -102,7 +102,7 @@ impl Run {
     }
 
     fn early_faults(&self, nodes: &[Rc<Node>]) -> Option<EarlyFaults> {
-        let storm = self.setup.storm.as_ref()?;
+        let storm = &self.setup.storm;
         // A story without random faults has no conditions to miss.
         if storm.kinds.is_empty() || !storm.sequence.is_empty() {
             return None;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::{LocalBoxFuture, join_all};
 use stormglass_harness::internal::cluster::{ClusterFrontEnd, ProbeLog};
 use stormglass_harness::internal::recovery::ProbeScope;
-use stormglass_harness::weather::{DEFAULT_STORM, Kind, Weather};
+use stormglass_harness::weather::{Kind, Weather};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
@@ -36,20 +36,20 @@ pub(super) struct Started {
 
 impl ClusterFrontEnd for Started {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
-        match &self.run.setup.storm {
-            Some(storm) => Box::pin(self.storm(storm)),
-            None => Box::pin(sleep(if self.has_endless_work { DEFAULT_STORM } else { Duration::ZERO })),
-        }
+        Box::pin(self.storm(&self.run.setup.storm))
     }
 
     fn weather(&self) -> Option<Weather> {
-        let storm = self.run.setup.storm.as_ref().filter(|storm| storm.sequence.is_empty())?;
-        Some(storm.weather(storm.lasts))
+        let storm = &self.run.setup.storm;
+        storm.sequence.is_empty().then(|| storm.weather(storm.lasts))
     }
 
     fn targets_of(&self, kind: Kind) -> Vec<NodeId> {
-        let storm = self.run.setup.storm.iter().filter(|storm| storm.kinds.contains(&kind));
-        storm.flat_map(|storm| &storm.nodes).map(|at| self.nodes[*at].id).collect()
+        let storm = &self.run.setup.storm;
+        if !storm.kinds.contains(&kind) {
+            return Vec::new();
+        }
+        storm.nodes.iter().map(|at| self.nodes[*at].id).collect()
     }
 
     fn scope(&self, keep: ProbeLog) -> ProbeScope {

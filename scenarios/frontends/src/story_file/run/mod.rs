@@ -34,7 +34,7 @@ use stormglass_harness::internal::cluster::{
     OpMeter, OpWeights, Participants, PhasePlan, Phases, Server, SpikeLimits,
 };
 use stormglass_harness::internal::{RunRequest, StoryKind};
-use stormglass_harness::weather::{DEFAULT_STORM, Kind};
+use stormglass_harness::weather::Kind;
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::World;
 use stormglass_sim::process::Program;
@@ -47,7 +47,6 @@ use self::front_end::Started;
 use self::last_lines::Output;
 use self::missing_programs::MissingPrograms;
 use self::nodes::Node;
-use super::faults::RECOVERY;
 use super::member::{Command, Member};
 use super::operations::Log;
 use super::schema::Phase;
@@ -89,7 +88,7 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
         for condition in &setup.conditions {
             stage.context().conditions.fix(*condition);
         }
-        if setup.storm.as_ref().is_some_and(|storm| storm.kinds.is_empty()) {
+        if setup.storm.kinds.is_empty() {
             stage.without_faults();
         }
         let meter = Rc::new(OpMeter::new(&stage, setup.strictness.policy()));
@@ -98,15 +97,10 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
         let output = Rc::new(Output::new(&setup.nodes));
         let quoted = output.clone();
         let answers = log.as_ref().map(|log| log.history.answers.clone());
-        let phases = Phases::new(
-            &stage,
-            plan(setup, &stage),
-            answers,
-            meter,
-            Box::new(move |names| quoted.last_lines(names)),
-        );
+        let phases =
+            Phases::new(&stage, plan(setup), answers, meter, Box::new(move |names| quoted.last_lines(names)));
         // A rehearsal repeats each command on each node, which a sequence may avoid on purpose.
-        if setup.storm.iter().any(|it| !it.sequence.is_empty() && it.kinds.contains(&Kind::Commands)) {
+        if !setup.storm.sequence.is_empty() && setup.storm.kinds.contains(&Kind::Commands) {
             stage.context().begin_rehearsal(false);
         }
         Rc::new(Run {
@@ -125,41 +119,34 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
         })
         .perform()
     };
-    let storm =
-        setup.storm.as_ref().map_or(DEFAULT_STORM, |storm| storm.after + storm.lasts + storm.recovery);
+    let storm = setup.storm.after + setup.storm.lasts + setup.storm.recovery;
     // The deadlines of the phases end a run earlier, with a better message.
     let most_nodes = setup.variants().map(|it| it.nodes.len()).max().unwrap_or(0);
-    let recoveries = recovery(setup) * (most_nodes as u32 + 2);
+    let recoveries = setup.storm.recovery * (most_nodes as u32 + 2);
     // A story may fix the time scale, however long its storm is.
-    let storms = if setup.edition.draws_conditions { 200 } else { 2 };
-    let limit = storms * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
+    let limit = 200 * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
     let story = Story::new("file", claim, run)
         .named(&setup.name)
-        .with_edition(setup.edition)
         .with_profile(StoryKind::StoryFile)
         .needs_role_counts(most_nodes > 1 && setup.clients.iter().any(|client| client.adapter.is_some()))
         .allows_early_faults(forming::allows_early_faults(setup))
         .limit(limit)
         .timeout(setup.timeout);
     let story = setup.date.into_iter().fold(story, Story::epoch).branches(start::seeds(setup));
-    if setup.storm.is_some() && setup.progress.is_none() { story } else { story.requires_fair_schedule() }
+    if setup.progress.is_none() { story } else { story.requires_fair_schedule() }
 }
 
-fn recovery(setup: &Setup) -> Duration {
-    setup.storm.as_ref().map_or(RECOVERY, |storm| storm.recovery)
-}
-
-fn plan(setup: &Setup, stage: &Stage) -> PhasePlan {
-    let storm = setup.storm.as_ref();
+fn plan(setup: &Setup) -> PhasePlan {
+    let storm = &setup.storm;
     PhasePlan {
-        storm: storm.map_or(DEFAULT_STORM, |storm| storm.after + storm.lasts),
-        expects_faults: storm.is_some_and(|storm| !storm.kinds.is_empty()),
-        recovery: recovery(setup),
+        storm: storm.after + storm.lasts,
+        expects_faults: !storm.kinds.is_empty(),
+        recovery: setup.storm.recovery,
         deadline: setup.deadline,
         progress: setup.progress,
         strictness: setup.strictness,
         weights: OpWeights { read_percent: setup.weights.read_percent, is_steady: setup.weights.is_steady },
-        spikes: Some(SpikeLimits::DEFAULT.for_servers(setup.nodes.len(), stage)),
+        spikes: Some(SpikeLimits::DEFAULT.for_servers(setup.nodes.len())),
         reads_once_per_server: false,
     }
 }
@@ -230,7 +217,6 @@ impl Run {
         if !self.setup.invariants.is_empty()
             && self.setup.nodes.iter().any(|node| std::ptr::eq(node, member))
             && member.environment.iter().all(|(name, _)| name != UNBUFFERED)
-            && self.stage.context().switches().unbuffers_python
         {
             program = program.env(UNBUFFERED, "1");
         }

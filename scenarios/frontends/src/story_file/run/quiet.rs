@@ -29,7 +29,7 @@ echo "{{\"stormglass_stop_faults\":\"$1\"}}" >>{REPORTS}
 
 impl Run {
     pub(super) fn can_stop_faults(&self) -> bool {
-        self.setup.may_stop_faults && self.stage.context().switches().programs_stop_faults
+        self.setup.may_stop_faults
     }
 
     pub(super) fn is_quiet(&self) -> bool {

@@ -64,9 +64,7 @@ impl Node {
     pub(super) fn persist_first_start(&self) {
         let world = self.run.world;
         let is_first = !self.service.is_past_first_start.replace(true);
-        let is_tested =
-            self.run.setup.tests_first_start || !self.run.stage.context().switches().syncs_first_start;
-        if is_first && self.member.base.is_some() && !is_tested {
+        if is_first && self.member.base.is_some() && !self.run.setup.tests_first_start {
             // Ignore the result: no fault has been injected yet, so the sync cannot fail.
             _ = world.sync_container(self.id);
         }

@@ -18,13 +18,12 @@ const EXCUSE: &str = "excused: db ended with";
 struct Cell {
     sabotage: &'static str,
     faults: &'static str,
-    edition: u32,
     /// Further keys of its `[[node]]`.
     node: &'static str,
 }
 
 const fn cell(sabotage: &'static str, faults: &'static str) -> Cell {
-    Cell { sabotage, faults, edition: 3, node: "" }
+    Cell { sabotage, faults, node: "" }
 }
 
 const fn supervised(sabotage: &'static str, faults: &'static str) -> Cell {
@@ -44,10 +43,9 @@ const BROKEN_BY_CRASH: [Cell; 7] = [
 
 impl Cell {
     fn fuzz(self, bench: &Bench, environment: &str, seeds: u32) -> Finished {
-        let Cell { sabotage, faults, edition, node } = self;
+        let Cell { sabotage, faults, node } = self;
         let story = format!(
-            "edition = {edition}\n\
-             [[node]]\nname = 'db'\nready = 'listening'\nrun = ['./store', 'serve']\n\
+            "[[node]]\nname = 'db'\nready = 'listening'\nrun = ['./store', 'serve']\n\
              env.SABOTAGE = '{sabotage}'\n{environment}\n{node}\n\
              [[client]]\nname = 'c'\ncount = 2\nadapter = ['./store', 'adapt', '{{address of db}}']\n\
              [workload]\nsteady = true\n[check]\nmodel = 'kv'\n[faults]\nafter = '1s'\n{faults}"
@@ -83,30 +81,15 @@ pub(super) fn worse_never_passes() {
     }
 }
 
-pub(super) fn a_later_edition_never_silently_passes_what_an_earlier_one_rejects() {
+pub(super) fn a_store_that_a_disk_error_breaks_never_passes_silently() {
     let Some(bench) = Bench::new() else { return };
-    let after_disk_errors = [
-        "none",
-        "heals-after-disk-error",
-        "refuses-after-disk-error",
-        "hangs-after-disk-error",
-        "forgets-after-disk-error",
-        "aborts-after-disk-error",
-        "segfaults-after-disk-error",
-    ];
-    let of_disks =
-        after_disk_errors.into_iter().flat_map(|name| [cell(name, FULL_DISK), cell(name, FAILED_SYNC)]);
-    let (mut wrong, mut rejections) = (Vec::new(), 0);
-    for cell in of_disks.chain(BROKEN_BY_CRASH.into_iter().filter(|cell| cell.faults == CRASH)) {
-        // Story files of edition 2 behave like those of edition 1.
-        let [earlier, later] = [2, 3].map(|edition| Cell { edition, ..cell }.fuzz(&bench, "", 2));
-        let is_silent = !is_rejected(&later) && !has(&later.out, RESTART_WARNING) && !has(&later.out, EXCUSE);
-        rejections += usize::from(is_rejected(&earlier));
-        if is_rejected(&earlier) && is_silent {
-            wrong.push(format!("{} under {}:\n{}", cell.sabotage, cell.faults, later.out));
+    for symptom in ["refuses", "hangs", "forgets", "aborts", "segfaults"] {
+        for faults in [FULL_DISK, FAILED_SYNC] {
+            let ran = cell(format!("{symptom}-after-disk-error").leak(), faults).fuzz(&bench, "", 2);
+            let is_told = is_rejected(&ran) || has(&ran.out, RESTART_WARNING) || has(&ran.out, EXCUSE);
+            assert!(is_told, "{symptom} under {faults}:\n{}", ran.out);
         }
     }
-    assert!(rejections >= 10 && wrong.is_empty(), "{rejections} rejections\n{}", wrong.join("\n"));
 }
 
 pub(super) fn the_operator_looks_before_acting() {
@@ -120,11 +103,7 @@ pub(super) fn the_operator_looks_before_acting() {
     fuzz(cell("hangs-after-disk-error", FAILED_SYNC)).code(0).stdout(RESTART_WARNING);
     fuzz(cell("none", FAILED_SYNC)).code(0).stdout(EXCUSE);
     fuzz(cell("aborts-after-disk-error", FAILED_SYNC)).code(0).stdout(EXCUSE);
-    for edition in [2, 3] {
-        fuzz(Cell { edition, ..supervised("segfaults-after-disk-error", FAILED_SYNC) })
-            .code(1)
-            .stdout("SIGSEGV");
-    }
+    fuzz(supervised("segfaults-after-disk-error", FAILED_SYNC)).code(1).stdout("SIGSEGV");
 
     // A restart also cures this hang, but the disk is not to blame for it.
     let with_pause =
@@ -146,7 +125,7 @@ pub(super) fn disk_errors_reach_recoveries() {
 
 pub(super) fn a_slow_second_leader_is_found() {
     let Some(bench) = Bench::new() else { return };
-    let story = "edition = 3\n\
+    let story = "\
         [[node]]\nname = 'db'\ncount = 2\nready = 'listening'\nrun = ['./store', 'serve', '{address of db1}']\n\
         first.run = ['./store', 'serve']\nenv.SABOTAGE = 'read-only-followers+NAME'\n\
         [[client]]\nname = 'c'\ncount = 2\nadapter = ['./store', 'adapt', SERVERS]\n\

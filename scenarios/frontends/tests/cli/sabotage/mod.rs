@@ -29,8 +29,8 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     ("sabotage::worse_never_passes", evidence::worse_never_passes),
     (
-        "sabotage::a_later_edition_never_silently_passes_what_an_earlier_one_rejects",
-        evidence::a_later_edition_never_silently_passes_what_an_earlier_one_rejects,
+        "sabotage::a_store_that_a_disk_error_breaks_never_passes_silently",
+        evidence::a_store_that_a_disk_error_breaks_never_passes_silently,
     ),
     ("sabotage::the_operator_looks_before_acting", evidence::the_operator_looks_before_acting),
     ("sabotage::disk_errors_reach_recoveries", evidence::disk_errors_reach_recoveries),

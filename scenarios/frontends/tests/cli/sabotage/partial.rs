@@ -79,48 +79,47 @@ pub(super) fn maelstrom_tolerates_partial_outages_unless_it_is_strict() {
 
 pub(super) fn look_alikes_of_outages_pass() {
     let Some(bench) = Bench::new() else { return };
-    let strict = |story: &str| format!("{story}partial-outages = 'fail'");
+    let lenient = |story: &str| format!("{story}strict = false");
     for name in ["none", "read-only-followers", "former-leader"] {
-        run(&bench, &strict(STORY), name).code(0).stdout("requests (ok/failed/unknown): db1 ");
+        run(&bench, STORY, name).code(0).stdout("requests (ok/failed/unknown): db1 ");
     }
-    run(&bench, &strict(&STORY.replace("db{index}", "db1")), "standby").code(0);
+    run(&bench, &STORY.replace("db{index}", "db1"), "standby").code(0);
 
     // An outage could look exactly like these.
     let removal = "{ at = '5s', kind = 'commands', command = 'remove', nodes = ['db2'] }, { at";
     let removal = STORY.replace("{ at", removal);
-    run(&bench, &removal, "removed-member").code(0).stdout(CLIENT);
-    run(&bench, &strict(&removal), "removed-member").code(3).stdout(CLIENT);
-    run(&bench, STORY, "write-once-key").code(0).stdout("a key cannot be written");
-    run(&bench, &strict(STORY), "write-once-key").code(3).stdout(KEY);
+    run(&bench, &lenient(&removal), "removed-member").code(0).stdout(CLIENT);
+    run(&bench, &removal, "removed-member").code(3).stdout(CLIENT);
+    run(&bench, &lenient(STORY), "write-once-key").code(0).stdout("a key cannot be written");
+    run(&bench, STORY, "write-once-key").code(3).stdout(KEY);
 }
 
 pub(super) fn an_idle_server_must_be_declared() {
     let Some(bench) = Bench::new() else { return };
     let story = STORY.replace("db{index}", "db1");
-    run(&bench, &story, "none").code(0).stdout("warning: db2 exchanged no message");
-    run(&bench, &format!("{story}partial-outages = 'fail'"), "none").code(3);
-    let strict = |story: &str| format!("{story}strict = true");
-    run(&bench, &strict(&STORY.replacen("count = 2", "count = 3", 1)), "none")
+    let lenient = format!("{story}strict = false\n");
+    run(&bench, &lenient, "none").code(0).stdout("warning: db2 exchanged no message");
+    run(&bench, &format!("{lenient}partial-outages = 'fail'"), "none").code(3);
+    run(&bench, &STORY.replacen("count = 2", "count = 3", 1), "none")
         .code(3)
         .stdout("db3 exchanged no message");
-    run(&bench, &story, "spare").code(0).stdout("`idle = true`");
-    run(&bench, &strict(&story), "spare").code(3).stdout("db2 exchanged no message");
-    run(&bench, &strict(&story.replace("ready =", "idle = true\nready =")), "spare").code(0);
+    run(&bench, &lenient, "spare").code(0).stdout("`idle = true`");
+    run(&bench, &story, "spare").code(3).stdout("db2 exchanged no message");
+    run(&bench, &story.replace("ready =", "idle = true\nready ="), "spare").code(0);
 }
 
 pub(super) fn a_state_must_be_that_of_its_own_server() {
     let Some(bench) = Bench::new() else { return };
     bench.0.write("state.sh", r#"echo '{"op":"get","key":0}' | "$1" adapt "$2""#);
-    let rehearse = |edition: u32, server: &str| {
+    let rehearse = |server: &str| {
         let state = format!("state = ['/bin/sh', 'state.sh', './store', '{{address of {server}}}']\nready =");
         let story = STORY.replace("ready =", &state).replace("commands.remove", "# ");
-        bench.0.write("s.toml", format!("edition = {edition}\n{story}"));
+        bench.0.write("s.toml", story);
         bench.0.call("rehearse s.toml")
     };
     // The second server forwards its requests, so it has no state while it is cut off.
-    rehearse(3, "{name}").code(0).stdout("state of db2 while it is cut off → not that of the others");
-    rehearse(3, "db1").code(3).stdout("the state of db2 comes from");
-    rehearse(2, "db1").code(0).stdout("warning: the state of db2 comes from");
+    rehearse("{name}").code(0).stdout("state of db2 while it is cut off → not that of the others");
+    rehearse("db1").code(3).stdout("the state of db2 comes from");
 
     // That a third replica has lagged once does not show that the state of the second is its own.
     let lags = r#"[ "$3" = db3 ] && [ ! -e asked ] && : >asked && exec echo behind"#;
@@ -129,6 +128,6 @@ pub(super) fn a_state_must_be_that_of_its_own_server() {
         "state = ['/bin/sh', 'lags.sh', './store', '{address of db1}', '{name}']\nfiles = ['state.sh']";
     let story =
         STORY.replacen("count = 2", &format!("count = 3\n{state}"), 1).replace("commands.remove", "# ");
-    bench.0.write("s.toml", format!("edition = 3\n{story}"));
+    bench.0.write("s.toml", story);
     bench.0.call("rehearse s.toml").code(3).stdout("comes from another node");
 }

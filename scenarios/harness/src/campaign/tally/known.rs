@@ -1,6 +1,6 @@
 //! The failures that are counted but fail no campaign: those of the `--known` file and of a test's setting `known`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::campaign::{FailureRate, StoryTally};
@@ -75,7 +75,7 @@ impl KnownFailures {
         RunOptions { known, ..RunOptions::default() }
     }
 
-    /// Returns the entry that lists a failure. An entry with its current id is preferred to one with an older id.
+    /// Returns the entry that lists a failure.
     pub(crate) fn entry<'a>(&'a self, failure: &Failure, story: &'a str) -> Option<&'a KnownFailure> {
         failure.listable_ids().find_map(|id| self.of_story(story).find(|entry| entry.id == id))
     }
@@ -91,27 +91,6 @@ impl KnownFailures {
             )
         };
         unseen.map(message).collect()
-    }
-
-    /// Returns a message for each entry that matches failures by the less specific id of an earlier version.
-    pub(crate) fn coarse_entries(&self, tally: &StoryTally) -> Vec<String> {
-        // The current ids of the failures that each such entry matches.
-        let mut finer = BTreeMap::<_, Vec<String>>::new();
-        for report in tally.failure_reports() {
-            let id = report.failure.identity.id();
-            if let Some(entry) = self.entry(report.failure, &tally.story).filter(|entry| entry.id != id) {
-                finer.entry([&entry.place, &entry.id]).or_default().push(id);
-            }
-        }
-        let warnings = finer.into_iter().map(|([place, id], finer)| {
-            let advice = if tally.failure_reports().any(|report| report.failure.identity.id() == *id) {
-                "also covers other failures; add their finer ids"
-            } else {
-                "may also cover other bugs; replace it by the finer ids that you mean"
-            };
-            format!("{place}: {id} {advice}: {}", finer.join(", "))
-        });
-        warnings.collect()
     }
 }
 

@@ -370,7 +370,7 @@ fn add_counts<K: Ord + Clone>(sums: &mut BTreeMap<K, u64>, counts: &BTreeMap<K, 
 pub(super) fn read_counts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<Schedule, u64>, D::Error> {
     let mut counts = BTreeMap::new();
     for (name, runs) in BTreeMap::<String, u64>::deserialize(from)? {
-        *counts.entry(name.parse().map_err(D::Error::custom)?).or_default() += runs;
+        *counts.entry(Schedule::try_from(name).map_err(D::Error::custom)?).or_default() += runs;
     }
     Ok(counts)
 }

@@ -34,8 +34,7 @@ pub(crate) struct RehearsalSummary {
 
 /// Returns whether a story may be a cluster test. For a Rust story, only a run can tell.
 pub(crate) fn is_possible(story: &Story) -> bool {
-    story.profile() == StoryKind::StoryFile
-        || story.profile() == StoryKind::Linked && story.rules.edition.has_cluster_tests
+    matches!(story.profile(), StoryKind::StoryFile | StoryKind::Linked)
 }
 
 /// Returns the request for a story's rehearsal, without a planted bug and with the story's known failures.

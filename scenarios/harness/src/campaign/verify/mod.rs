@@ -5,6 +5,7 @@
 //! tries with the program that had the failure, and their failure rate determines how many passing tries are
 //! enough. In this module, that rate is called the *baseline*.
 
+mod baseline;
 mod coverage;
 mod file_system;
 mod saved;
@@ -15,6 +16,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+pub(crate) use self::baseline::{has_same_simulator, measure_recorded, stored_rate};
 use self::coverage::{ENOUGH_SEEDS, VerifiedExtent};
 pub(crate) use self::similar_runs::SimilarRuns;
 use super::reproduction::Reproduction;
@@ -62,6 +64,9 @@ pub(crate) enum FixStatus {
     /// The similar runs passed, but with the programs that had the failure.
     #[serde(rename = "undecided")]
     Unchanged { passed: u64 },
+    /// The similar runs passed, but this build does not find the failure in the original programs either.
+    #[serde(rename = "undecided")]
+    NoLongerFound { passed: u64 },
 }
 
 impl FixStatus {
@@ -73,11 +78,25 @@ impl FixStatus {
         }
     }
 
+    /// Turns a status without a failure into `NoLongerFound`, if the original programs have passed every run too.
+    pub(crate) fn given_original(self, original: Option<&Reproduction>) -> Self {
+        let has_passed_too = original.is_some_and(|rate| !rate.is_unmeasured() && rate.failed == 0);
+        match self {
+            Self::NotSeen { passed, .. } | Self::Undecided { passed, .. } if has_passed_too => {
+                Self::NoLongerFound { passed }
+            }
+            other => other,
+        }
+    }
+
     /// Returns the finding of the run that failed during verification, if any.
     pub(crate) fn finding(&self) -> Option<&SavedRun> {
         match self {
             Self::StillFails { finding, .. } | Self::FailsDifferently { finding, .. } => Some(finding),
-            Self::NotSeen { .. } | Self::Undecided { .. } | Self::Unchanged { .. } => None,
+            Self::NotSeen { .. }
+            | Self::Undecided { .. }
+            | Self::Unchanged { .. }
+            | Self::NoLongerFound { .. } => None,
         }
     }
 }
@@ -98,6 +117,10 @@ impl fmt::Display for FixStatus {
             Self::Unchanged { passed } => write!(
                 f,
                 "undecided: {passed} similar runs passed, but the programs have not changed since the failure"
+            ),
+            Self::NoLongerFound { passed } => write!(
+                f,
+                "undecided: {passed} similar runs passed, but in this build so do those of the programs that failed"
             ),
             Self::Undecided { passed, needed: Some(needed) } => write!(
                 f,

@@ -6,7 +6,7 @@ use crate::campaign::{RunRequest, seed_of};
 use crate::faults::AppliedFault;
 use crate::faults::plan::repeat::TimeStretch;
 use crate::outcome::RunOptions;
-use crate::support::{RandomStream, WORKLOAD_PHASES, versions};
+use crate::support::{RandomStream, WORKLOAD_PHASES};
 
 /// The factors by which a finding's faults are lengthened, so that merely raising a timeout does not pass as a fix.
 const STRETCHES: [u32; 3] = [2, 4, 16];
@@ -130,8 +130,7 @@ impl SimilarRuns {
         let mut overrides = Overrides { redraws: Vec::new(), ..all.clone() };
         overrides.calm_streams.retain(|stream| keeps.copies(stream));
         overrides.points.retain(|stream, _| keeps.copies(stream));
-        let format = versions::for_verification(rules.format);
-        let mut rules = RunOptions { format, steps: None, stretch: None, ..rules.clone() };
+        let mut rules = RunOptions { steps: None, stretch: None, ..rules.clone() };
         if !keeps.has_shrunk_faults() {
             rules.scripts.clear();
         }

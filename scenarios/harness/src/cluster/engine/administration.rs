@@ -24,8 +24,8 @@ const LATE_REQUESTS: Duration = Duration::from_secs(10);
 const AFTER_ACTIONS: Duration = Duration::from_secs(1);
 
 impl Phases {
-    /// Lets the clients write after the last action, since what it has broken may only affect later writes. Only runs
-    /// that draw conditions do so: those from edition 3 on that are no rehearsal.
+    /// Lets the clients write after the last action, since what it has broken may only affect later writes. A rehearsal
+    /// does not.
     pub(super) async fn outlast_actions(&self, participants: &Participants) {
         if self.stage.context().conditions.are_drawn() && !self.faults.actions().all.is_empty() {
             self.finish_actions(participants).await;
@@ -58,10 +58,7 @@ impl Phases {
         let timed_out = self.faults.take_timed_out_actions();
         // Wait for delayed requests of the cancelled actions, which could undo the repetitions below. A test with the
         // check `progress` has no such delays.
-        if !timed_out.is_empty()
-            && self.plan.progress.is_none()
-            && self.stage.context().switches().awaits_late_actions
-        {
+        if !timed_out.is_empty() && self.plan.progress.is_none() {
             sleep(LATE).await;
         }
         for (name, target) in timed_out {
@@ -129,7 +126,7 @@ impl Phases {
                 let what = format!("the action `{name}` has not finished");
                 let declaration =
                     format!("give its [[node]] `endless = [{name:?}]`, or its requests a timeout");
-                self.evidence.note(self.plan.strictness.advise(&what, &declaration));
+                self.evidence.note(super::Strictness::advise(&what, &declaration));
             }
         }
     }

@@ -7,7 +7,7 @@
 //! second pass:  samples until the deadline ── one is no worse ──► done
 //!                     └─► a large sample decides
 //! ```
-//! The sparse requests of the [watch](super::watch) are one more class. Only edition 3 sends any of these requests.
+//! The sparse requests of the [watch](super::watch) are one more class.
 
 use std::time::Duration;
 
@@ -45,9 +45,8 @@ impl Phases {
         examiner: &Examiner<'_>,
         is_watched: bool,
     ) -> Health {
-        let context = self.stage.context();
         let is_damaged = participants.server_nodes().any(|node| self.stage.is_damaged(node));
-        if !context.edition().compares_load || !context.switches().samples_load || is_damaged {
+        if is_damaged {
             return Health::NoEvidence;
         }
         let doubted = self.pass.awaited.iter().flat_map(|baseline| &baseline.load);

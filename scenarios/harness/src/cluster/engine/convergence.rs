@@ -26,8 +26,8 @@ struct ReplicaState {
 impl Phases {
     /// Waits until the replicas of each group agree.
     ///
-    /// Replicas may differ only because a fault interrupted an action, such as a resynchronisation. From edition 3 on,
-    /// such actions are therefore run again, and the replicas are compared a second time if one succeeds.
+    /// Replicas may differ only because a fault interrupted an action, such as a resynchronisation. Such
+    /// actions are therefore run again, and the replicas are compared a second time if one succeeds.
     ///
     /// `read_again` is called before that second comparison. It repeats the final reads, since the action may have
     /// destroyed data.
@@ -38,7 +38,7 @@ impl Phases {
     ) -> Health {
         let mut failures = self.disagreements(participants).await;
         let differ = failures.iter().any(|failure| failure.verdict == Verdict::Liveness);
-        if differ && self.stage.context().edition().completes_actions {
+        if differ {
             let compared =
                 || participants.servers.iter().filter(|server| self.must_agree(server.as_ref())).count();
             let compared_before = compared();

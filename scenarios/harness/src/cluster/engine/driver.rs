@@ -247,7 +247,7 @@ impl Driver {
 
     /// Waits for a client's next operation. `pause` cuts a long wait short, which would otherwise look like a stall.
     async fn wait(&self, waiting: IdleClient) -> Option<Bias> {
-        if waiting.pace.pause <= SLOW_PAUSE || !self.stage.context().switches().wakes_slow_clients {
+        if waiting.pace.pause <= SLOW_PAUSE {
             return self.pacer.wait(waiting).await;
         }
         if self.is_paused.get() {

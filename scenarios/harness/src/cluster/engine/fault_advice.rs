@@ -1,4 +1,4 @@
-//! Advice about a test's faults, which its rehearsal gives from edition 3 on: which of the default kinds the test
+//! Advice about a test's faults, which its rehearsal gives: which of the default kinds the test
 //! leaves out, and what it costs to stretch its storm with idle periods.
 
 use super::{ClusterFrontEnd, Participants, Phases};
@@ -14,10 +14,10 @@ impl Phases {
         front_end: &dyn ClusterFrontEnd,
     ) {
         let Some(weather) = front_end.weather() else { return };
-        if !self.stage.context().edition().draws_conditions {
-            return;
+        // A test without any faults has left them out on purpose, and the user cannot edit a built-in story.
+        if weather.has_faults() && !self.stage.context().setup.story.is_built_in {
+            self.warn_of_left_out_kinds(&weather);
         }
-        self.warn_of_left_out_kinds(&weather);
         // Only generated operations can rest, and the check `progress` needs clients that never do.
         let has_generated_operations = participants.driver.is_some();
         if has_generated_operations && self.plan.progress.is_none() && weather.may_stretch {

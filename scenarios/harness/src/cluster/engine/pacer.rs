@@ -138,13 +138,11 @@ impl Pacer {
         LoadVariation { schedule, peaks: self.draw_peaks(pace) }
     }
 
-    /// Draws the peaks. From edition 3 on, they follow from the load that the seed draws among its conditions.
+    /// Draws the peaks, which follow from the load that the seed draws among its conditions.
     fn draw_peaks(&self, pace: Pace) -> Option<LoadPeaks> {
         let (context, limits) = (self.stage.context(), self.plan.spikes?);
-        if self.plan.weights.is_steady || !context.switches().has_load_peaks {
+        if self.plan.weights.is_steady {
             return None;
-        } else if !context.conditions.are_drawn() {
-            return LoadPeaks::draw(self.stage.world(), self.plan.storm, limits);
         }
         let excluded = (pace.is_binding || self.plan.progress.is_some()).then_some(Condition::DenseLoad);
         let inputs = ConditionInputs { has_single_server: limits.has_single_server, excluded };

@@ -1,17 +1,12 @@
 //! Adds short periods of heavy load to a storm.
 //!
 //! In a *spike*, clients work without pauses, which fills logs and memtables, and keeps operations in flight when a
-//! fault strikes. During *contention*, clients act at the same instant, which exposes races. In edition 3, a seed's
-//! load has one of the two in all periods, or neither. Earlier editions mix them.
+//! fault strikes. During *contention*, clients act at the same instant, which exposes races. A seed's load has one of
+//! the two in all periods, or neither.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-use stormglass_sim::World;
-use stormglass_sim::chance::Ratio;
-
-use crate::Stage;
-use crate::support::{SmallRng, WORKLOAD_PHASES};
 use crate::weather::conditions::Condition;
 
 /// A storm is divided into this many periods, unless they would be shorter than `MIN_PERIOD`.
@@ -39,40 +34,20 @@ impl SpikeLimits {
     /// The limits for a built-in workload.
     pub const DEFAULT: SpikeLimits = SpikeLimits { clients: 3, operations: 400, has_single_server: false };
 
-    /// Returns the limits for a test with this many servers. Before edition 3, several servers get no spikes, because
-    /// the extra CPU time in most seeds cancels out the extra bugs found.
+    /// Returns the limits for a test with this many servers.
     #[must_use]
-    pub fn for_servers(self, servers: usize, stage: &Stage) -> SpikeLimits {
+    pub fn for_servers(self, servers: usize) -> SpikeLimits {
         let has_single_server = servers <= 1;
-        let is_before_edition_3 = !stage.context().edition().draws_conditions;
-        let operations = match (has_single_server, is_before_edition_3) {
-            (true, false) => SINGLE_SERVER_OPERATIONS,
-            // Findings from before this switch had spikes with several servers too.
-            (false, true) if stage.context().switches().spikes_need_single_server => 0,
-            _ => self.operations,
-        };
+        let operations = if has_single_server { SINGLE_SERVER_OPERATIONS } else { self.operations };
         SpikeLimits { operations, has_single_server, ..self }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LoadPeriod {
-    Usual,
     /// It begins with this many operations without pauses.
     Spike(u64),
     Contention,
-}
-
-/// Which periods of a storm have which peak.
-#[derive(Clone, Copy)]
-enum PeakPattern {
-    All(LoadPeriod),
-    /// Each period is drawn with `salt`, and gets a peak with these percentages.
-    Mixed {
-        salt: u64,
-        spike_percent: u64,
-        contention_percent: u64,
-    },
 }
 
 /// The spike of the current period.
@@ -87,74 +62,45 @@ struct Spike {
 pub(super) struct LoadPeaks {
     start: Duration,
     period_length: Duration,
-    pattern: PeakPattern,
+    load: LoadPeriod,
     limits: SpikeLimits,
     operations_left: Cell<u64>,
     spike: RefCell<Spike>,
 }
 
 impl LoadPeaks {
-    /// Draws the peaks of a storm that starts now. Some seeds have none, so that servers are also tested while idle.
-    pub(super) fn draw(world: World, storm: Duration, limits: SpikeLimits) -> Option<Self> {
-        // 85% of the seeds have peaks. One decision seeds them all, so shrinking can remove them at once.
-        let rng = &mut SmallRng(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(85), 1 << 52)?);
-        let pattern = PeakPattern::Mixed {
-            salt: rng.below(u64::MAX),
-            spike_percent: rng.pick(&[15, 30, 50])?,
-            contention_percent: rng.pick(&[15, 30, 45])?,
-        };
-        Some(Self::new(world.now(), storm, pattern, limits))
-    }
-
-    /// Returns the peaks of the load that a seed of edition 3 has drawn.
+    /// Returns the peaks of the load that a seed has drawn.
     pub(super) fn of_condition(
         load: Condition,
         start: Duration,
         storm: Duration,
         limits: SpikeLimits,
     ) -> Option<Self> {
-        let (period, operations) = match load {
+        let (load, operations) = match load {
             Condition::DenseLoad => {
                 (LoadPeriod::Spike(limits.operations / u64::from(PERIODS)), limits.operations)
             }
             Condition::Lockstep => (LoadPeriod::Contention, 0),
             _ => return None,
         };
-        Some(Self::new(start, storm, PeakPattern::All(period), SpikeLimits { operations, ..limits }))
+        Some(Self {
+            start,
+            period_length: (storm / PERIODS).max(MIN_PERIOD),
+            load,
+            limits,
+            operations_left: Cell::new(operations),
+            spike: RefCell::default(),
+        })
     }
 
-    fn new(start: Duration, storm: Duration, pattern: PeakPattern, limits: SpikeLimits) -> Self {
-        let (period_length, operations_left) =
-            ((storm / PERIODS).max(MIN_PERIOD), Cell::new(limits.operations));
-        Self { start, period_length, pattern, limits, operations_left, spike: RefCell::default() }
-    }
-
-    /// Returns whether the clients of a round of contention use one key. If all periods have such rounds, only every
-    /// other does, so that the other keys are written too.
+    /// Returns whether the clients of a round of contention use one key. They do so only in every other period,
+    /// so that the other keys are written too.
     pub(super) fn shares_key(&self, now: Duration) -> bool {
-        matches!(self.pattern, PeakPattern::Mixed { .. }) || self.period_at(now).is_multiple_of(2)
+        self.period_at(now).is_multiple_of(2)
     }
 
     fn period_at(&self, now: Duration) -> u32 {
         ((now - self.start).as_nanos() / self.period_length.as_nanos()) as u32
-    }
-
-    fn load_of(&self, number: u32) -> LoadPeriod {
-        let (salt, spike_percent, contention_percent) = match self.pattern {
-            PeakPattern::All(period) => return period,
-            PeakPattern::Mixed { salt, spike_percent, contention_percent } => {
-                (salt, spike_percent, contention_percent)
-            }
-        };
-        let rng = &mut SmallRng(salt ^ u64::from(number));
-        match rng.below(100) {
-            drawn if drawn < spike_percent => {
-                // A quarter, an eighth or a sixteenth of the run's limit.
-                LoadPeriod::Spike(self.limits.operations >> (2 + rng.below(3)))
-            }
-            drawn if drawn < spike_percent + contention_percent => LoadPeriod::Contention,
-            _ => LoadPeriod::Usual,
-        }
     }
 
     /// Returns whether a client skips its next pause, and counts that. `is_wanted` says that the next fault waits for
@@ -164,8 +110,7 @@ impl LoadPeaks {
         if spike.period != period {
             *spike = Spike { period, ..Spike::default() };
         }
-        let is_planned =
-            matches!(self.load_of(period), LoadPeriod::Spike(length) if spike.operations < length);
+        let is_planned = matches!(self.load, LoadPeriod::Spike(length) if spike.operations < length);
         let is_new = !spike.clients.contains(&client);
         let is_full = is_new && spike.clients.len() == self.limits.clients;
         if !(is_planned || is_wanted) || is_full || self.operations_left.get() == 0 {
@@ -183,14 +128,14 @@ impl LoadPeaks {
     pub(super) fn until_spike(&self, client: usize, now: Duration) -> Option<Duration> {
         let next = self.period_at(now) + 1;
         let joins = client < self.limits.clients && self.operations_left.get() > 0;
-        (joins && matches!(self.load_of(next), LoadPeriod::Spike(_)))
+        (joins && matches!(self.load, LoadPeriod::Spike(_)))
             .then(|| self.start + self.period_length * next - now)
     }
 
     /// Returns the time until a client's next round of contention, if this period has any. They are one mean `pause`
     /// apart, so they do not raise the rate of operations.
     pub(super) fn until_contention(&self, client: usize, now: Duration, pause: Duration) -> Option<Duration> {
-        if client >= CONTENTION_CLIENTS || self.load_of(self.period_at(now)) != LoadPeriod::Contention {
+        if client >= CONTENTION_CLIENTS || self.load != LoadPeriod::Contention {
             return None;
         }
         // Rounds begin at multiples of `pause`, so that the clients meet. One that is too near is skipped.

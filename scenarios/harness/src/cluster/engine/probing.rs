@@ -72,8 +72,7 @@ impl Phases {
 
     /// Returns how long something that fails after the recovery time may take to work again.
     pub(super) fn recovery_timeout(&self) -> Duration {
-        let has_deadline = self.stage.context().switches().recovers_until_deadline;
-        self.plan.recovery + if has_deadline { self.plan.deadline.max(PROBE_TIMEOUT) } else { PROBE_TIMEOUT }
+        self.plan.recovery + self.plan.deadline.max(PROBE_TIMEOUT)
     }
 
     /// Starts the baseline from what this run shows before its first fault. The rehearsal supplies the rest.

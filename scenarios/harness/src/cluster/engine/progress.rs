@@ -100,7 +100,7 @@ fn warn_of_guessed_replica(phases: &Phases, nodes: &[Rc<dyn Server>], majority: 
     let (Some(absent), false) = (absent, strictness.is_strict) else { return false };
     let what =
         format!("writes stop while one of {} has a fault, and these look like replicas", absent.group());
-    phases.evidence.note(strictness.advise(&what, "set `replicas = []`"));
+    phases.evidence.note(super::Strictness::advise(&what, "set `replicas = []`"));
     true
 }
 

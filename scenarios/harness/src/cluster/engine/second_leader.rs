@@ -7,7 +7,7 @@ use crate::outcome::{Capability, RequestKind, WorkingShare};
 use crate::recovery::{Participant, Probe, ProbeDepth, ProbeOp};
 
 impl Ending<'_> {
-    /// Returns whether only one server or one client can write without faults. Only edition 3 makes use of that.
+    /// Returns whether only one server or one client can write without faults.
     pub(super) fn has_one_writer(&self) -> bool {
         self.is_only_writer(Capability::Servers) || self.is_only_writer(Capability::Clients)
     }

@@ -116,11 +116,8 @@ impl Phases {
     fn report_cut_off(&self, name: String, is_own: bool) {
         let answer = if is_own { "not that of the others" } else { "comes from another node" };
         self.evidence.transcribe(&format!("state of {name} while it is cut off"), answer, is_own);
-        let missing = MissingEvidence::StateNotLocal { name };
-        if !is_own && self.stage.context().edition().needs_local_state {
-            self.evidence.set_obstacle(&missing);
-        } else if !is_own {
-            self.evidence.warn(missing.summary());
+        if !is_own {
+            self.evidence.set_obstacle(&MissingEvidence::StateNotLocal { name });
         }
     }
 

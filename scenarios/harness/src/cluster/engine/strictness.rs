@@ -20,8 +20,6 @@ pub struct Strictness {
 pub enum AdviceSyntax {
     /// The keys of a story file.
     Toml,
-    /// The methods of a cluster test.
-    Rust,
     /// The options of `maelstrom test`.
     Flags,
 }
@@ -59,27 +57,18 @@ impl Strictness {
         if self.syntax == AdviceSyntax::Flags {
             return format!("{} (--strict fails on this)", missing.warning());
         }
-        let (in_rust, in_toml) = match missing {
-            MissingEvidence::IdleServer { name } | MissingEvidence::SilentSinceRestart { name } => {
-                (format!("call `.idle({name:?})`"), "give its [[node]] `idle = true`")
+        let declaration = match missing {
+            MissingEvidence::IdleServer { .. } | MissingEvidence::SilentSinceRestart { .. } => {
+                "give its [[node]] `idle = true`"
             }
-            MissingEvidence::StateNeverChanges { .. } => {
-                ("call `.static_state()`".into(), "give its [[node]] `static-state = true`")
-            }
-            _ => (
-                "call `.partial_outages(PartialOutages::Warn)`".into(),
-                "set `partial-outages = \"warn\"` in [check]",
-            ),
+            MissingEvidence::StateNeverChanges { .. } => "give its [[node]] `static-state = true`",
+            _ => "set `partial-outages = \"warn\"` in [check]",
         };
-        self.advise(&missing.warning(), if self.syntax == AdviceSyntax::Rust { &in_rust } else { in_toml })
+        Self::advise(&missing.warning(), declaration)
     }
 
-    pub(super) fn advise(self, what: &str, declaration: &str) -> String {
-        let switch = if self.syntax == AdviceSyntax::Rust {
-            "call `.strict()`"
-        } else {
-            "set `strict = true` in [check]"
-        };
-        format!("{what}; if that is intended, {declaration}; to fail on this, {switch}")
+    /// Adds the advice for a story file with `strict = false`. A cluster test in Rust is always strict.
+    pub(super) fn advise(what: &str, declaration: &str) -> String {
+        format!("{what}; if that is intended, {declaration}; to fail on this, set `strict = true` in [check]")
     }
 }

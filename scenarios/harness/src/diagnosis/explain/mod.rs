@@ -90,12 +90,11 @@ pub(crate) fn explain(
     progress: &mut dyn FnMut(u64),
 ) -> Result<Explanation, CommandError> {
     let mut pool = budget.workers.pool();
-    let trace = std::env::temp_dir().join(format!("stormglass-explain-{}.jsonl", std::process::id()));
+    let trace = tempfile::NamedTempFile::new()?.into_temp_path();
     let request = without_cut_off(&mut pool, request)?;
-    let traced = RunRequest { trace: Some(trace.clone()), ..request.clone() };
+    let traced = RunRequest { trace: Some(trace.to_path_buf()), ..request.clone() };
     let (outcome, decisions) = pool.record(traced)?;
     let lines = std::fs::read_to_string(&trace).unwrap_or_default();
-    _ = std::fs::remove_file(&trace);
     // The failure that a continuation must have to count as failed.
     let failure = ShrinkGoal::of(&outcome)?;
     // A run has no digest if it ended its process.

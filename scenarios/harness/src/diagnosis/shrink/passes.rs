@@ -59,14 +59,7 @@ const COARSE: &[ShrinkPass] = &[
 /// the result then depends on fewer decisions, and is more likely to replay after a change of the code.
 const THOROUGH: &[ShrinkPass] = &[
     begin_thoroughly,
-    |shrinker| shrinker.find_other_run(),
-    |shrinker| {
-        shrinker.repeat(&[
-            |shrinker| shrinker.calm_all_streams(),
-            |shrinker| shrinker.end_earlier(),
-            |shrinker| shrinker.calm_single_decisions(|_| true),
-        ])
-    },
+    calm_everything,
     |shrinker| shrinker.note_minimal(Minimality::Everything),
     use_reserve,
 ];
@@ -138,8 +131,29 @@ fn begin_thoroughly(shrinker: &mut Shrinker<'_>) -> PassResult {
     shrinker.candidates.reserve(shrinker.candidates.runs_left() / BUDGET_DIVISOR);
     shrinker.minimal = shrinker.minimal.min(Minimality::Faults);
     shrinker.max_faults = RunSize::of(&shrinker.decisions).faults();
-    // Keep the planner from adding other faults in place of the periodic ones that are removed.
-    shrinker.keep_periodic_faults()
+    Ok(())
+}
+
+/// Looks for a shorter run, and calms all of its decisions that it can.
+fn calm_everything(shrinker: &mut Shrinker<'_>) -> PassResult {
+    let passes: &[ShrinkPass] = &[
+        |shrinker| shrinker.calm_all_streams(),
+        |shrinker| shrinker.end_earlier(),
+        |shrinker| shrinker.calm_single_decisions(|_| true),
+    ];
+    let until_ns = shrinker.candidates.base_request().until_ns;
+    let before = (shrinker.overrides.clone(), shrinker.all_overridden);
+    shrinker.find_other_run()?;
+    shrinker.repeat(passes)?;
+    if shrinker.is_within_bounds() || shrinker.candidates.is_exhausted() {
+        return Ok(());
+    }
+    // The shorter run needs more faults or operations, so it would be discarded. Reduce the earlier one instead.
+    (shrinker.overrides, shrinker.all_overridden) = before;
+    shrinker.candidates.base_request().until_ns = until_ns;
+    shrinker.refresh()?;
+    shrinker.forbid_growth()?;
+    shrinker.repeat(passes)
 }
 
 /// Spends the reserved runs on removing faults and operations, unless these are already minimal.

@@ -12,7 +12,7 @@ use super::part::{RunPart, RunSize, is_delay, is_independent, is_operation};
 use super::{Minimality, OtherFailure, ShrinkResult, ddmin};
 use crate::campaign::{Reproduction, SavedRun};
 use crate::outcome::{RunResult, Violation};
-use crate::support::{CommandError, EPISODES, FaultName, RandomStream, STYLE};
+use crate::support::{CommandError, FaultName, RandomStream};
 
 pub(super) type PassResult = Result<(), CommandError>;
 type DecisionFilter<'a> = &'a dyn Fn(&Decision) -> bool;
@@ -84,14 +84,18 @@ impl<'a> Shrinker<'a> {
         self.refresh()?;
         let last = self.result();
         // A run with minimal operations is easier to read than one with fewer faults.
-        let is_acceptable = last.minimal >= Minimality::Operations
-            && last.after.faults() <= self.max_faults
-            && last.after.operations <= self.max_operations;
+        let is_acceptable = last.minimal >= Minimality::Operations && self.is_within_bounds();
         let runs = last.runs;
         let chosen = if is_acceptable { last } else { self.mildest.unwrap_or(last) };
         let best = ShrinkResult { before, runs, ..chosen };
         let other = self.other.filter(|other| other.size.is_much_smaller_than(&best.after));
         Ok(ShrinkResult { other, ..best })
+    }
+
+    /// Returns whether the current run has no more faults and operations than the result may have.
+    pub(super) fn is_within_bounds(&self) -> bool {
+        let size = RunSize::of(&self.decisions);
+        size.faults() <= self.max_faults && size.operations <= self.max_operations
     }
 
     fn result(&mut self) -> ShrinkResult {
@@ -212,15 +216,6 @@ impl<'a> Shrinker<'a> {
             end = u64::midpoint(too_early, late_enough);
         }
         if late_enough < PARTS { self.refresh() } else { Ok(()) }
-    }
-
-    /// Restricts a storm to periodic faults if it has no episodes (groups of related faults). Otherwise the planner would
-    /// add episodes once the periodic faults are removed.
-    pub(super) fn keep_periodic_faults(&mut self) -> PassResult {
-        if self.decisions.iter().any(|decision| decision.stream == EPISODES.to_string()) {
-            return Ok(());
-        }
-        self.calm_together(|decision| decision.stream == STYLE.to_string())
     }
 
     /// Tries once to calm all streams that have such a decision.

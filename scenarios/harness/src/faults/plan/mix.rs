@@ -92,11 +92,7 @@ impl FromStr for StrategyMix {
     /// Parses a list such as `walk,final-restart=100`. Names without a number select the only strategies to use.
     fn from_str(text: &str) -> Result<Self, String> {
         let (mut mix, text) = (Self::default(), text.replace('_', "-"));
-        // Released commands and findings may have `short-ending`, which has no effect.
-        let items = text
-            .split(',')
-            .map(str::trim)
-            .filter(|item| *item != "mixed" && !item.starts_with("short-ending="));
+        let items = text.split(',').map(str::trim).filter(|item| *item != "mixed");
         if items.clone().any(|item| !item.contains('=')) {
             mix.weights.fill(Some(0));
         }
@@ -149,7 +145,9 @@ impl TryFrom<String> for StrategyMix {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
+        // Stored findings may have this item, which no longer exists.
+        let items: Vec<_> = text.split(',').filter(|item| !item.starts_with("short-ending=")).collect();
+        if items.is_empty() { Ok(Self::default()) } else { items.join(",").parse() }
     }
 }
 
@@ -183,7 +181,7 @@ mod tests {
         for text in ["mixed", "walk", "walk,catch-up,final-restart=100", "walk=0"] {
             assert_eq!(text.parse::<StrategyMix>().unwrap().to_string(), text);
         }
-        let loose = "walk=0, final_restart=0, short-ending=75".parse::<StrategyMix>();
+        let loose = StrategyMix::try_from("walk=0, final_restart=0,short-ending=75".to_owned());
         assert_eq!(loose, "walk=0,final-restart=0".parse());
         for (text, error) in [
             ("wakl", "none of mixed, walk"),

@@ -27,7 +27,7 @@ use self::timeline::{TimedFault, Timeline};
 use super::planner::Planner;
 use super::step::{Fault, PlanStep, Script};
 use super::topology::Topology;
-use crate::support::{Occurs, RandomStream, STYLE, SmallRng};
+use crate::support::{RandomStream, SmallRng};
 use crate::weather::{DiskRate, FaultPlan, FaultRates, Kind, PartitionShape, Weather, lossy_link};
 
 /// The longest delay of a late message.
@@ -47,8 +47,6 @@ pub(crate) struct PlanInputs<'a> {
     pub(crate) has_workload: bool,
     /// Whether the test has the check `progress`.
     pub(crate) checks_progress: bool,
-    /// Whether the edition has disk errors among its default faults.
-    pub(crate) has_all_faults: bool,
     pub(crate) is_lossy: bool,
 }
 
@@ -59,14 +57,12 @@ impl PlanInputs<'_> {
         if self.checks_progress { 60 } else { usual }
     }
 
-    /// Adapts the rates that a planner has drawn to `is_lossy` and `has_all_faults`.
+    /// Adapts the rates that a planner has drawn to the network's condition, and to disk errors that stop a server.
     fn adapt_rates(&self, rates: &mut FaultRates) {
         if self.is_lossy {
             rates.link = Some(lossy_link());
         }
-        if !self.has_all_faults {
-            return;
-        }
+
         // Errors that all disks have throughout the storm would keep every server restarting, so they strike only
         // recoveries. Most seeds with such errors fail reads, which many servers do at no other time.
         rates.disks.retain(|rate| !rate.kind.fails_disk());
@@ -89,29 +85,6 @@ pub(crate) struct StormPlan {
 }
 
 impl StormPlan {
-    /// Draws periodic faults or episodes (groups of related faults), for a story without fault strategies.
-    pub(crate) fn without_strategy(inputs: &PlanInputs<'_>) -> Self {
-        let PlanInputs { world, weather, topology, .. } = inputs;
-        let mut drawn = FaultPlan::draw(weather, *world);
-        // One of four styles, or `None` if shrinking has turned this decision off.
-        let Some(style) = STYLE.open(*world).rarely_below(Ratio::ONE, 4) else {
-            return Self::of(drawn, Vec::new());
-        };
-        let wants_episodes = style == 0 && !weather.every_kind;
-        let needs_episodes =
-            Kind::that(Occurs::Episode).any(|kind| weather.has(kind)) || drawn.may_have_no_fault();
-        if needs_episodes || wants_episodes {
-            let episodes = episodes::draw(inputs, drawn.lasts, drawn.lasts);
-            if !episodes.is_empty() {
-                let keeps_disk_rates = topology.servers.len() == 1 || style == 1;
-                drawn.make_room_for_episodes(keeps_disk_rates);
-                return Self::of(drawn, vec![Timeline::boxed(episodes)]);
-            }
-        }
-        drawn.ensure_fault(weather, *world);
-        Self::of(drawn, Vec::new())
-    }
-
     /// Combines the length, the rates and the periodic faults of `drawn` with further planners.
     fn of(drawn: FaultPlan, mut planners: Vec<Box<dyn Planner>>) -> Self {
         planners.extend(periodic::planners(&drawn));

@@ -38,7 +38,7 @@ impl StormPlan {
         if matches!(strategy, Events | Rotation | Elections) && rng.percent(30) {
             inputs.weather = without_restarts(inputs.weather);
         }
-        if inputs.has_all_faults && !inputs.topology.quorum_groups().is_empty() && rng.percent(SOUND_DISKS) {
+        if !inputs.topology.quorum_groups().is_empty() && rng.percent(SOUND_DISKS) {
             inputs.weather = without_disk_faults(inputs.weather);
         }
         let mut drawn = FaultPlan::draw(&inputs.weather, inputs.world);
@@ -132,7 +132,7 @@ fn without_restarts(weather: Weather) -> Weather {
         return weather;
     }
     let restarts = |kind: &Kind| kind.is_outage() && !matches!(kind, Kind::Pauses | Kind::Upgrades);
-    Kind::all().filter(restarts).fold(weather.without(Kind::CrashPoints), Weather::without)
+    Kind::all().filter(restarts).fold(weather.without(Kind::CrashPoints), Weather::without_only)
 }
 
 /// Removes the faults that make a disk fail or a node slow, unless the test has listed its kinds or has no crashes.
@@ -194,12 +194,7 @@ fn draw_rates(
     let uses_tcp = topology.servers.iter().any(|server| world.has_ever_listened(*server));
     if weather.has(Kind::Links) && !inputs.checks_progress && rng.percent(if uses_tcp { 4 } else { 40 }) {
         rates.link = Some(draw_late_messages(uses_tcp, rng));
-    } else if weather.has(Kind::Links)
-        && !inputs.checks_progress
-        && inputs.has_all_faults
-        && !uses_tcp
-        && rng.percent(20)
-    {
+    } else if weather.has(Kind::Links) && !inputs.checks_progress && !uses_tcp && rng.percent(20) {
         rates.link = Some(racing_copies());
     }
 }

@@ -155,7 +155,7 @@ pub(super) fn hold_thread(weather: &Weather, view: &StormView<'_>, rng: &mut Sma
     vec![PlanStep::Begin(Fault { label: Some(HOLD), ..fault }), PlanStep::Sleep(lasts), PlanStep::End(HOLD)]
 }
 
-/// Draws three kinds of brief faults for a walk. In edition 3, a cluster also gets a disk error if none was drawn.
+/// Draws three kinds of brief faults for a walk. A cluster also gets a disk error if none was drawn.
 fn draw_brief_faults(inputs: &PlanInputs<'_>, servers: &[NodeId], rng: &mut SmallRng) -> Vec<Kind> {
     let (weather, mut kinds) = (&inputs.weather, BRIEF_FAULTS.to_vec());
     // A reset does nothing to servers without TCP.
@@ -164,7 +164,7 @@ fn draw_brief_faults(inputs: &PlanInputs<'_>, servers: &[NodeId], rng: &mut Smal
     });
     let mut drawn = Vec::from_iter((0..3).filter_map(|_| pick_kind(weather, rng, &kinds)));
     // By default, only half of a cluster's seeds have disk errors, so each of those must use them.
-    if inputs.has_all_faults && servers.len() >= 3 && !drawn.iter().any(|kind| kind.fails_disk()) {
+    if servers.len() >= 3 && !drawn.iter().any(|kind| kind.fails_disk()) {
         kinds.retain(|kind| kind.fails_disk());
         drawn.extend(rng.pick(&weather.allowed(&kinds)));
     }

@@ -41,7 +41,7 @@ pub(crate) fn split(mut failure: Failure, history: &[IndexedOp], final_from: Opt
     if symptoms.is_empty() {
         symptoms.push(Misordered);
     }
-    let failure_of = |symptom| failure.clone().refined(FailureSignature::History { symptom });
+    let failure_of = |symptom| failure.clone().identified_as(FailureSignature::History { symptom });
     symptoms.into_iter().map(failure_of).collect()
 }
 

@@ -17,9 +17,6 @@ const BUG_SIGNALS: [i32; 2] = [8, 11];
 
 const SIGABRT: i32 = 6;
 
-/// The end of the warning about an abort or a defect that a restart has hidden.
-const HIDDEN_BY_RESTART: &str = "; with `edition = 3` this is a failure";
-
 /// SIGHUP, SIGINT, SIGPIPE and SIGTERM, with which programs routinely end their children.
 const ROUTINE_SIGNALS: [i32; 4] = [1, 2, 13, 15];
 
@@ -50,14 +47,13 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
         Expectation::Resident => true,
         _ if end.exit.is_success() => false,
         _ if process.subject != ProcessKind::Client && start.prior_fault == Some(PriorFault::Damage) => {
-            !is_excused(process, start.prior_fault, end.exit)
+            !is_excused(start.prior_fault, end.exit)
         }
         // A supervised process fails only by a crash or a programming error, and a disk error excuses most of those.
         _ if end.is_supervised => {
-            let is_counted = process.counts_every_failure && is_defect_of_node(process, end);
-            (is_crash || end.is_programming_error || is_counted)
+            (is_crash || end.is_programming_error || is_defect_of_node(process, end))
                 && !(start.prior_fault == Some(PriorFault::DiskError)
-                    && is_excused(process, start.prior_fault, end.exit))
+                    && is_excused(start.prior_fault, end.exit))
         }
         // A node may exit with 1 when it is removed from its cluster. Any other error status suggests a panic.
         _ if process.subject == ProcessKind::Node && start.prior_fault == Some(PriorFault::Removal) => {
@@ -70,14 +66,10 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
     }
 }
 
-/// Returns whether a fault of the disk excuses an exit. Editions 1 and 2 allow any exit after a loss of data.
-fn is_excused(process: &Process, fault: Option<PriorFault>, exit: Exit) -> bool {
-    let is_bug = BUG_SIGNALS.iter().any(|signal| is_by_signal(exit, *signal));
-    match fault {
-        Some(PriorFault::Damage) => !(is_bug && process.counts_every_failure),
-        Some(PriorFault::DiskError) => !is_bug,
-        _ => false,
-    }
+/// Returns whether a fault of the disk excuses an exit.
+fn is_excused(fault: Option<PriorFault>, exit: Exit) -> bool {
+    matches!(fault, Some(PriorFault::Damage | PriorFault::DiskError))
+        && !BUG_SIGNALS.iter().any(|signal| is_by_signal(exit, *signal))
 }
 
 /// Returns whether this signal has caused an exit. A shell that wraps the program reports it as 128 plus its number.
@@ -133,14 +125,14 @@ pub(super) fn failures(process: &Process, end: &ProcessEnd, violation: Violation
 fn is_failure_of_child(process: &Process, record: &ChildRecord) -> bool {
     let is_crash = matches!(record.child.exit, Exit::Signal(signal) if CRASH_SIGNALS.contains(&signal));
     let is_of_test = matches!(process.subject, ProcessKind::Client | ProcessKind::Command);
-    is_crash && !is_excused(process, record.prior_fault, record.child.exit) && !is_of_test
-        || process.counts_every_failure && is_defect_of_child(process, record)
+    is_crash && !is_excused(record.prior_fault, record.child.exit) && !is_of_test
+        || is_defect_of_child(process, record)
 }
 
 /// Returns whether a descendant of a node's program has aborted or shown a defect, and no fault explains that.
 fn is_defect_of_child(process: &Process, record: &ChildRecord) -> bool {
     let is_defect = record.child.is_defect || record.child.exit == Exit::Signal(SIGABRT);
-    is_defect && process.is_of_node() && !is_excused(process, record.prior_fault, record.child.exit)
+    is_defect && process.is_of_node() && !is_excused(record.prior_fault, record.child.exit)
 }
 
 /// Returns the failed children of a process, except one whose status it passed on, as a wrapper script does.
@@ -220,12 +212,11 @@ impl ToleratedExit {
 pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = ToleratedExit> {
     children(process).filter(|record| !is_failure_of_child(process, record)).filter_map(|record| {
         let ChildExit { name, exit, origin, .. } = &record.child;
-        let advice = if is_defect_of_child(process, record) { HIDDEN_BY_RESTART } else { "" };
         let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
         let (title, message) = (process.title(&process.role), quoted(origin.message.as_deref()));
         let fault = record.prior_fault.filter(|fault| *fault != PriorFault::Removal);
         let reason = fault.and_then(PriorFault::explanation).map(|why| format!(" {why}")).unwrap_or_default();
-        let text = format!("the process `{name}` of {title} ended with {exit}{reason}{message}{advice}");
+        let text = format!("the process `{name}` of {title} ended with {exit}{reason}{message}");
         (!is_routine).then_some(ToleratedExit { text, cause: ToleranceReason::after(fault) })
     })
 }
@@ -262,10 +253,8 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit
             _ if process.may_be_server() => "by itself",
             _ => "and was run again",
         });
-        let (message, is_explained) = (quoted(end.symptoms.origin.message.as_deref()), explanation.is_some());
-        let is_hidden = end.is_supervised && !is_explained && is_defect_of_node(process, end);
-        let advice = if is_hidden { HIDDEN_BY_RESTART } else { "" };
-        let text = format!("{title} ended with {} {reason}{message}{advice}", end.exit);
+        let message = quoted(end.symptoms.origin.message.as_deref());
+        let text = format!("{title} ended with {} {reason}{message}", end.exit);
         Some(ToleratedExit { text, cause: ToleranceReason::after(start.prior_fault) })
     })
 }

@@ -33,7 +33,7 @@ pub use process::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, Proce
 pub(crate) use process::{ChildRecord, Execution};
 pub use recovery::COMPANION_STAYS;
 pub(crate) use recovery::{has_exit_in_watch, has_failed_node, is_recovering, keeps_failing};
-pub(crate) use rust_story::{NodePanic, NodeRecord, ProgramState};
+pub(crate) use rust_story::{NodeRecord, ProgramState};
 pub use sanitizers::{SanitizerReport, SanitizerReports};
 
 /// The maximum number of errors in the witness of missing evidence.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::Exit;
 
-use crate::outcome::{ErrorOrigin, StallCause, Symptoms};
+use crate::outcome::{ErrorOrigin, Symptoms};
 
 /// What a story expects of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,8 +171,6 @@ pub struct Process {
     pub(crate) node: Option<NodeId>,
     pub(crate) starts: Vec<Execution>,
     pub(super) is_optional: bool,
-    /// Whether an abort or a defect fails the run although a supervisor or a script restarts the program.
-    pub(crate) counts_every_failure: bool,
 }
 
 impl Process {
@@ -187,7 +185,6 @@ impl Process {
             node: None,
             starts: Vec::new(),
             is_optional: false,
-            counts_every_failure: false,
         }
     }
 
@@ -227,17 +224,8 @@ impl Process {
         Some(&self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin)
     }
 
-    /// Returns the message of `last_error` as version 0.2.2 found it. Users' files may have ids that depend on it.
     pub(crate) fn last_exit_message(&self) -> Option<String> {
-        let origin = self.last_error()?;
-        origin.superseded.as_deref().unwrap_or(origin).message.clone()
-    }
-
-    /// Returns the error that supersedes `last_exit_message`, if there is one.
-    pub(crate) fn last_exit_cause(&self) -> Option<StallCause> {
-        let origin = self.last_error().filter(|origin| origin.superseded.is_some())?;
-        let error = origin.message.clone().or_else(|| origin.last_line.clone())?;
-        Some(StallCause { error, operation: None })
+        self.last_error()?.message.clone()
     }
 
     pub(crate) fn last_exit_line(&self) -> Option<String> {

@@ -138,8 +138,7 @@ fn problem(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
 fn stalled(process: &Process, claim: String, witness: String) -> ProcessProblem {
     let failure = Failure::new(Verdict::Liveness, Violation::new("claim", claim, witness))
         .stuck(&process.identity_role, process.last_exit_message())
-        .after_line(process.last_exit_line())
-        .caused_by(process.last_exit_cause());
+        .after_line(process.last_exit_line());
     ProcessProblem::Failure(vec![failure])
 }
 

@@ -1,7 +1,4 @@
-//! Checks the recorded nodes and histories of a Rust story by the rules of its edition.
-//!
-//! Every correct test must keep passing in edition 1, so that edition only rejects runs that tested
-//! nothing. Everything else that fails in edition 2 is a warning in edition 1.
+//! Checks the recorded nodes and histories of a Rust story.
 
 use std::time::Duration;
 
@@ -27,11 +24,9 @@ const MAX_MESSAGE: usize = 200;
 /// What a Rust story has recorded. It is empty for the other front ends.
 #[derive(Debug, Default)]
 pub(crate) struct RustStory {
-    /// Whether the story has edition 2 or later.
-    pub(crate) is_strict: bool,
     pub(crate) nodes: Vec<NodeRecord>,
-    /// The panics that the programs caught, except those allowed by `Story::supervised_panics`.
-    pub(crate) panics: Vec<NodePanic>,
+    /// Whether the run has waited for its nodes after the story's function had returned.
+    pub(crate) awaits_nodes: bool,
     pub(crate) histories: Vec<AnswerSummary>,
     /// Whether any history has a read that was answered after a fault, or after a storm.
     pub(crate) has_read_after_fault: bool,
@@ -41,13 +36,6 @@ pub(crate) struct RustStory {
     pub(crate) has_claim: bool,
     /// Whether all clients run indefinitely, and none has had an answer since the storm.
     pub(crate) awaits_answer: bool,
-}
-
-#[derive(Debug)]
-pub(crate) struct NodePanic {
-    pub(crate) node: String,
-    pub(crate) message: String,
-    pub(crate) place: Option<String>,
 }
 
 /// The state of a node's program at the end of the run.
@@ -65,8 +53,6 @@ pub(crate) struct NodeRecord {
     /// The record of the node's program. It lists only the executions that returned or exited.
     pub(crate) process: Process,
     pub(crate) state: ProgramState,
-    /// Whether the story would wait for it if it were a client. Native nodes need edition 3 for that.
-    pub(crate) is_awaited: bool,
     /// Whether a storm lists this node among its servers or clients.
     pub(crate) is_in_storm: bool,
     /// Whether a fault has destroyed data that the node had synced.
@@ -132,6 +118,20 @@ impl NodeRecord {
         self.state == ProgramState::Running && self.has_listened && !has_reopened && !self.is_damaged
     }
 
+    /// Returns a warning if a program without a role still runs at the end, and so may not have reached its assertions.
+    fn warning_of_unfinished(&self) -> Option<String> {
+        let is_unfinished = self.state == ProgramState::Running
+            && self.process.expectation == Expectation::Unknown
+            && !self.has_listened;
+        is_unfinished.then(|| {
+            format!(
+                "{} was still running at the end, so its last assertions may not have run; `World::wait` waits for \
+                 it, and `stage.runs_indefinitely` declares that it never finishes",
+                self.process.name
+            )
+        })
+    }
+
     /// Returns whether the program exited with 0 without being asked to stop.
     fn has_quit(&self) -> bool {
         let undisturbed = self.process.starts.iter().filter(|start| start.prior_fault.is_none());
@@ -153,33 +153,24 @@ impl RustStory {
         for exit in self.nodes.iter().flat_map(NodeRecord::tolerated_exits) {
             exit.add_to(tested);
         }
-        let mut warnings = Vec::new();
-        if self.is_strict {
-            if self.is_down() {
-                // Drop the liveness violations, because the other nodes were waiting for the program that is down.
-                failures.retain(|failure| failure.verdict != Verdict::Liveness);
-            }
-            // A failed exit comes first, since it may have caused the other failures.
-            failures.splice(0..0, self.failed_exits().into_iter().chain(self.failure_of_quit()));
-        } else {
-            warnings.extend(self.tolerated_failures());
+        if self.is_down() {
+            // Drop the liveness violations, because the other nodes were waiting for the program that is down.
+            failures.retain(|failure| failure.verdict != Verdict::Liveness);
         }
-        if extent == RunExtent::Complete {
-            gaps.extend(self.gap_of_any_edition());
-            warnings.extend(self.nodes.iter().filter_map(|node| self.warning_of_unfinished(node)));
-            if self.is_strict {
-                gaps.extend(self.gap_of_edition_2(activity).into_iter().chain(self.not_recovered()));
-                gaps.extend(self.unobserved_faults(activity));
-                for server in self.servers().filter(|server| server.is_stuck_in_restart()) {
-                    warnings.push(format!("{} has not listened since its restart", server.process.name));
-                }
-            } else if gaps.is_empty()
-                && let Some(gap) = self.gap_of_edition_2(activity)
-            {
-                warnings.push(format!("{}; with `edition = 2` such a run tests nothing", gap.text().what));
-            }
+        // A failed exit comes first, since it may have caused the other failures.
+        failures.splice(0..0, self.failed_exits().into_iter().chain(self.failure_of_quit()));
+        if extent != RunExtent::Complete {
+            return;
         }
-        tested.notes.extend(warnings.into_iter().map(|warning| (warning, 1)));
+        gaps.extend(self.nothing_worked());
+        gaps.extend(self.nothing_observed(activity));
+        gaps.extend(self.not_recovered());
+        gaps.extend(self.unobserved_faults(activity));
+        let unfinished =
+            self.nodes.iter().filter(|_| self.awaits_nodes).filter_map(NodeRecord::warning_of_unfinished);
+        let stuck = self.servers().filter(|server| server.is_stuck_in_restart());
+        let stuck = stuck.map(|server| format!("{} has not listened since its restart", server.process.name));
+        tested.notes.extend(unfinished.chain(stuck).map(|warning| (warning, 1)));
     }
 
     fn clients(&self) -> impl Iterator<Item = &NodeRecord> {
@@ -193,7 +184,7 @@ impl RustStory {
     /// Returns whether a program has failed the run by its exit, and has not been started again.
     pub(super) fn is_down(&self) -> bool {
         let has_failed = |node: &NodeRecord| node.state != ProgramState::Running && node.failure().is_some();
-        self.is_strict && (self.nodes.iter().any(has_failed) || self.quit_server().is_some())
+        self.nodes.iter().any(has_failed) || self.quit_server().is_some()
     }
 
     /// Returns the failures of all exits, the earliest first.
@@ -225,22 +216,8 @@ impl RustStory {
         Some(Failure::new(Verdict::Liveness, violation))
     }
 
-    /// Describes what edition 2 would report as failures.
-    fn tolerated_failures(&self) -> impl Iterator<Item = String> {
-        let panics = self.panics.iter().map(|NodePanic { node, message, place }| {
-            let place = place.as_ref().map(|place| format!(" ({place})")).unwrap_or_default();
-            let message = one_line(message.strip_suffix(&place).unwrap_or(message));
-            format!("a task or thread of {node} panicked: {message}{place}")
-        });
-        let errors = self.nodes.iter().filter_map(|node| {
-            Some(format!("{} ended with {}", node.process.name, describe(node.failure()?.end)))
-        });
-        let quit = self.quit_server().map(|name| format!("the server {name} ended with exit code 0"));
-        panics.chain(errors).chain(quit).map(|text| format!("{text}; with `edition = 2` this is a failure"))
-    }
-
-    /// Returns the reason why the run tested nothing, if any. These checks apply in every edition.
-    fn gap_of_any_edition(&self) -> Option<MissingEvidence> {
+    /// Detects a run in which the servers never started, or the clients never got through.
+    fn nothing_worked(&self) -> Option<MissingEvidence> {
         let has_no_answer =
             !self.histories.is_empty() && self.histories.iter().all(|summary| summary.answered == 0);
         let failed_clients = || {
@@ -265,18 +242,15 @@ impl RustStory {
             let server = self.nodes.iter().find(|node| node.process.node == attempt.server);
             let failure = server.and_then(NodeRecord::failure_to_start);
             // Outside a storm, the story may be testing a refused connection on purpose.
-            let is_still_trying = client.state == ProgramState::Running
-                && (failure.is_some() || server.is_some_and(|server| server.is_listening));
-            let is_unintended = client.is_in_storm && self.servers().next().is_some()
-                || !self.has_claim && (self.is_strict || is_still_trying);
+            let is_unintended = client.is_in_storm && self.servers().next().is_some() || !self.has_claim;
             is_unintended.then(|| {
                 failure.unwrap_or_else(|| MissingEvidence::Unreachable { attempt: attempt.text.clone() })
             })
         })
     }
 
-    /// Checks for missing evidence that only edition 2 requires, such as reading back a write.
-    fn gap_of_edition_2(&self, activity: &Activity) -> Option<MissingEvidence> {
+    /// Detects a run whose clients saw too little, for example because they read no write back.
+    fn nothing_observed(&self, activity: &Activity) -> Option<MissingEvidence> {
         // `false` skips the rules about phases, which these summaries do not record.
         if let Some(gap) = self.histories.iter().find_map(|answers| answers.gap(activity, false)) {
             return Some(gap);
@@ -333,31 +307,6 @@ impl RustStory {
             (None, Some(server)) => MissingEvidence::NotServing { name: server.process.name.clone() },
             (None, None) => MissingEvidence::NoReplyAfterRecovery,
         })
-    }
-
-    /// Returns a warning if the node's program still runs at the end, and so may not have reached its assertions.
-    fn warning_of_unfinished(&self, node: &NodeRecord) -> Option<String> {
-        // A client with a socket for datagrams looks like a server.
-        let may_await_answer = node.traffic.received == 0
-            && !node.has_listened_since_start
-            && !self.has_claim
-            && self.histories.is_empty()
-            && self.clients().next().is_none();
-        let advice = match node.process.expectation {
-            _ if node.state != ProgramState::Running => return None,
-            Expectation::Unknown if !node.is_awaited && (!node.has_listened || may_await_answer) => {
-                "with `edition = 3` the story waits for it"
-            }
-            _ if !node.is_awaited => return None,
-            Expectation::Job => "with `edition = 2` the story waits for it",
-            Expectation::Unknown if !node.has_listened => "`World::wait` waits for it",
-            _ => return None,
-        };
-        Some(format!(
-            "{} was still running at the end, so its last assertions may not have run; {advice}, and \
-             `stage.runs_indefinitely` declares that it never finishes",
-            node.process.name
-        ))
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) fn page(title: &str, data: &impl Serialize, kind: ReportKind) -> Stri
     [
         HEAD,
         "<title>",
-        &escape_html(title),
+        &html_escape::encode_text(title),
         "</title>\n<style>\n",
         include_str!("style.css"),
         "</style>\n",
@@ -69,10 +69,6 @@ fn escape_for_script(json: &str) -> String {
         }
     }
     safe
-}
-
-fn escape_html(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 #[cfg(test)]

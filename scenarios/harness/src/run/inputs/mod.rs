@@ -143,6 +143,14 @@ pub fn is_of_bundle() -> bool {
     state().unpacked.is_some()
 }
 
+/// Calls `work` under another trust than the command's.
+pub(crate) fn with_trust<T>(trust: TrustedStories, work: impl FnOnce() -> T) -> T {
+    let own = std::mem::replace(&mut state().trust, trust);
+    let result = work();
+    set_trust(own);
+    result
+}
+
 pub(crate) fn set_trust(trust: TrustedStories) {
     state().trust = trust;
 }

@@ -53,8 +53,7 @@ impl RehearsalCache {
         request: &mut RunRequest,
         perform: PerformRun<'_>,
     ) {
-        let is_needed = story.needs_role_counts && request.rules.switches().uses_rehearsed_roles;
-        if is_needed && request.role_counts.is_none() && !request.is_rehearsal() {
+        if story.needs_role_counts && request.role_counts.is_none() && !request.is_rehearsal() {
             let mut shared = rehearsal_request(request, &BTreeMap::new(), REHEARSAL_SEED, RunPass::Rehearsal);
             shared.rules.settings.pinned.clone_from(&request.rules.settings.pinned);
             request.role_counts = Some(self.rehearse(&shared, perform).unwrap_or_default().roles());
@@ -260,10 +259,21 @@ pub(crate) fn settle_restarts(request: &RunRequest, perform: PerformRun<'_>) -> 
     if run.conditions.get(Dimension::Watch.name()).is_some_and(|value| value == Condition::LongWatch.name()) {
         request.rules.settings.kept.insert(Dimension::Watch.setting(), Condition::LongWatch.name().into());
     }
+    // A replay follows the scripts of the result in every execution, so the repetitions must not plan their own. The
+    // scripts of a storm that was cut short would lack its later faults.
+    let follows_first = suspicions.is_storm_over && !run.scripts.is_empty();
+    if follows_first {
+        request = request.with_scripts(&run.scripts);
+    }
     let mut repetitions = Vec::new();
     for live_restarts in timings {
         announce(&request, "the run starts again, and now restarts the servers that have had a disk error");
-        let later = perform(&RunRequest { live_restarts, ..request.clone() });
+        let mut later = perform(&RunRequest { live_restarts, ..request.clone() });
+        if follows_first {
+            later.scripts.clone_from(&run.scripts);
+            later.rules.scripts.clone_from(&run.rules.scripts);
+            later.rules.steps.clone_from(&run.rules.steps);
+        }
         let is_cured = !is_stuck(&later) && !later.is_cut_short();
         repetitions.push(later);
         if !is_cured {
@@ -357,7 +367,6 @@ fn rehearsal_request(
         ..RunRequest::new(&request.story, seed, request.bug.as_deref())
     };
     rehearsal.rules.settings.recalled.clone_from(settings);
-    rehearsal.rules.format = request.rules.format;
     rehearsal.rules.known.clone_from(&request.rules.known);
     rehearsal
 }

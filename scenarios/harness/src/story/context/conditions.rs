@@ -77,7 +77,7 @@ impl SeedConditions {
 
     /// Returns whether seeds draw conditions. A rehearsal has the plain ones, so that it can serve all seeds.
     pub(crate) fn are_drawn(&self) -> bool {
-        self.setup.story.edition.draws_conditions && self.setup.pass.rehearsal.is_none()
+        self.setup.pass.rehearsal.is_none()
     }
 
     /// Returns the value that the user has chosen for a dimension, if there is one.

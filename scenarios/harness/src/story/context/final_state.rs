@@ -5,16 +5,14 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{CaughtPanic, Ending, Phase};
 
 use super::RunContext;
-use crate::outcome::verdict::{
-    AnswerSummary, Execution, NodePanic, NodeRecord, PriorFault, Process, ProcessEnd, ProcessKind,
-};
+use crate::outcome::verdict::{Execution, NodeRecord, PriorFault, Process, ProcessEnd, ProcessKind};
 use crate::story::history::History;
 
 const SIGTERM: i32 = 15;
 
 impl RunContext {
-    /// Records each node's final state and the caught panics. Call this after the run, before the world is dropped.
-    pub(crate) fn record_programs(&self, panics: Vec<CaughtPanic>) {
+    /// Records each node's final state. Call this after the run, before the world is dropped.
+    pub(crate) fn record_programs(&self) {
         self.record_unrestarted_servers();
         if self.setup.has_front_end {
             return;
@@ -25,19 +23,8 @@ impl RunContext {
         if !rules.is_built_in && world.all_nodes().any(is_server) {
             self.evidence.note_servers();
         }
-        // Only a plain `Story` of edition 1 whose nodes are all native records none of them.
-        let is_recorded =
-            rules.tracks_native_nodes() || world.all_nodes().any(|node| !self.clients.is_native(node));
-        let nodes = if is_recorded {
-            world.all_nodes().map(|node| self.node_record(node)).collect()
-        } else {
-            Vec::new()
-        };
-        let describe =
-            |CaughtPanic { node, message, place, .. }| NodePanic { node: world.name(node), message, place };
-        let panics = panics.into_iter().map(describe).collect();
-        let awaits_answer = self.clients.awaits_answer();
-        self.evidence.set_final_state(rules.edition.fails_on_errors, nodes, panics, awaits_answer);
+        let nodes = world.all_nodes().map(|node| self.node_record(node)).collect();
+        self.evidence.set_final_state(nodes, !rules.ends_at_return, self.clients.awaits_answer());
     }
 
     /// Records what `run/passes/mod.rs` needs to decide whether the operator's restart could cure this run.
@@ -63,19 +50,11 @@ impl RunContext {
         if self.setup.has_front_end {
             return;
         }
-        let answers = if self.setup.story.tracks_native_nodes() {
-            history.answers()
-        } else if history.is_empty() {
-            return;
-        } else {
-            // A plain `Story` of edition 1 only counts its answers, and is assumed to have read at some time.
-            let answered = history.answered() as u64;
-            AnswerSummary { answered, last_read: Some(Phase::Before), ..AnswerSummary::default() }
-        };
+
         let outage = self.clients.storm_ended_at().and_then(|end| history.outage_since(end));
         // A cluster test finds outages with its own probes, which the history may lack.
         let outage = if self.faults.has_workload() { None } else { outage };
-        self.evidence.add_history(answers, history.has_read_after_fault(), outage);
+        self.evidence.add_history(history.answers(), history.has_read_after_fault(), outage);
     }
 
     fn node_record(&self, node: NodeId) -> NodeRecord {
@@ -89,7 +68,6 @@ impl RunContext {
         NodeRecord {
             process,
             state: self.clients.program_state(node),
-            is_awaited: self.clients.infers_role(node),
             is_in_storm: self.clients.has_role(node),
             is_damaged: self.faults.is_damaged(node),
             has_listened: self.clients.has_listened(node),

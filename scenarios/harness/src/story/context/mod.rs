@@ -27,7 +27,6 @@ pub(crate) use self::conditions::{ConditionInputs, ExcludedCondition, planned_co
 pub(crate) use self::evidence::RunEvidence;
 pub(crate) use self::faults::{FaultControl, added_events};
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
-use crate::support::versions::{Edition, FormatSwitches};
 
 /// The inputs of a run, the settings that it has drawn, and the owners of its other state.
 pub struct RunContext {
@@ -55,16 +54,6 @@ impl RunContext {
             conditions.clone(),
         ));
         Rc::new(Self { world, setup, settings: RefCell::default(), conditions, faults, clients, evidence })
-    }
-
-    /// Returns which newer behaviours are on. The replay of an older finding turns off those added since.
-    pub fn switches(&self) -> FormatSwitches {
-        self.setup.options.switches()
-    }
-
-    /// Returns the load, faults and checks that the test has chosen.
-    pub fn edition(&self) -> Edition {
-        self.setup.story.edition
     }
 
     /// Returns whether this run is a rehearsal, which has no storm.

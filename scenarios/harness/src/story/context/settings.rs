@@ -87,12 +87,11 @@ impl RunContext {
     fn draw_index(&self, name: &str, values: &[String]) -> usize {
         let RunSetup { options, random, shares_start, starts, .. } = &*self.setup;
         let position = SeedPosition::of(random.get().seed, if shares_start.get() { *starts } else { None });
-        // The replay of an older finding has no rounds, and draws its values at random.
-        let assigned = options.switches().rotates_settings.then(|| position.assign(name, values.len()));
+        let assigned = position.assign(name, values.len());
         let stored_index = |stored: &BTreeMap<String, String>| {
             let value = stored.get(name)?;
             // Try the assigned index first, because the list may contain the same value several times.
-            let index = assigned.into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
+            let index = [assigned].into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
             if index.is_none() {
                 self.evidence
                     .note(format!("the finding has {name} = {value}, which the story no longer lists"));
@@ -100,17 +99,14 @@ impl RunContext {
             index
         };
         // `shrink` may change a recalled value, but not a kept one.
-        let target = stored_index(&options.settings.recalled).or(assigned);
+        let target = stored_index(&options.settings.recalled).unwrap_or(assigned);
         let kept = stored_index(&options.settings.kept);
         // Reach the target by one decision per increment, so that `shrink` can lower the index by undoing a decision.
         let stream = RandomStream::Setting(name).open(self.world);
         let mut index = 0;
         while index + 1 < values.len() {
             let left = (values.len() - index) as u64;
-            let decision = match target {
-                Some(target) => stream.preset_below(left, u64::from(index < target)),
-                None => stream.below(left),
-            };
+            let decision = stream.preset_below(left, u64::from(index < target));
             if decision == 0 {
                 break;
             }

@@ -28,7 +28,7 @@ pub(crate) struct RunSetup {
     /// The virtual time after which the run is a liveness violation.
     pub(crate) time_limit: Duration,
     pub(crate) options: RunOptions,
-    pub(crate) story: crate::story::edition::StoryRules,
+    pub(crate) story: crate::story::rules::StoryRules,
     /// Whether a front end, such as that of story files, has built the story and records the evidence itself.
     pub(crate) has_front_end: bool,
     /// Whether this is the run of a seed, or one without faults to compare it with.

@@ -56,7 +56,9 @@ const LIMIT: Duration = Duration::from_secs(3600);
 ///
 /// Nodes cannot change the host. [`guard`](guard#the-host) says what the test itself may change.
 ///
-/// `check` always uses edition 1. For a later one, set [`Story::edition`] and call [`Story::check`].
+/// The rules are those of any [`Story`]: a caught panic, an error of a main function or an unfinished client fails the
+/// seed. A native node on which `test` calls [`World::spawn_on`] need not finish. To declare another exception,
+/// create a story and call [`Story::check`].
 ///
 /// A failing seed is repeated in the other process before it is reported. The message says if the second run differs. A
 /// call starts the test program at most once.
@@ -73,12 +75,13 @@ where
 {
     let mut story = Story::new("check", "the test passes", move |stage| test(stage.world())).limit(LIMIT);
     story.function_path = std::any::type_name::<F>();
+    story.rules.has_no_stage = true;
     story.built_in().check(seeds);
 }
 
 impl Story {
     /// Runs the story in a plain test, as [`check`](crate::check()) runs its closure. This gives such
-    /// a test an [edition](Story::edition), clients, storms and histories.
+    /// a test settings, clients, storms and histories.
     ///
     /// # Panics
     /// At the first seed that fails, and if most seeds have tested nothing.
@@ -90,7 +93,6 @@ impl Story {
         let run = |seed, mode| run_once(&story, seed, mode);
         // A re-executed test program does what its parent asks for. Otherwise the seeds run here.
         let result = rerun::follow_request(&call, &run).unwrap_or_else(|| {
-            tally::warn_of_missing_edition(self);
             let progress = CheckProgress { seeds: seeds.or_from_environment(), tally: StoryTally::new(self) };
             check_all(&call, progress, &run)
         });

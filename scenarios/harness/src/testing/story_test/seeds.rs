@@ -14,14 +14,14 @@ use super::progress::TestProgress;
 use super::{Settings, profile, registry, story_name};
 use crate::campaign::tally::rehearsal::{self, RehearsalSummary};
 use crate::campaign::{
-    Attachments, FixStatus, KnownFailures, Pool, RunRequest, SEARCH_TIME, SavedRun, Schedules, StoryTally,
-    continue_past_known, cores, verify,
+    FixStatus, KnownFailures, Pool, RunRequest, SEARCH_TIME, SavedRun, Schedules, StoryTally,
+    continue_past_known, cores, stored_rate, verify,
 };
 use crate::outcome::RunResult;
 use crate::story::Story;
 use crate::support::{CommandError, Stopwatch, print_note, printable};
 use crate::testing::seeds::{Seeds, is_replay};
-use crate::testing::tally::{conclude, fails_test, print_summary, warn_of_missing_edition, why_undecided};
+use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
@@ -38,7 +38,6 @@ pub(super) enum TestResult {
 
 /// Runs a story until it fails: its saved findings, its rehearsal, its seeds, and then runs similar to the findings.
 pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, CommandError> {
-    warn_of_missing_edition(story);
     let began = Stopwatch::start();
     let mut pool = settings.limits.pool(cores());
     let known = KnownFailures::default().with_those_of(story);
@@ -112,7 +111,7 @@ fn try_similar_runs(
     progress: &TestProgress<'_>,
 ) -> Result<Option<FailedRun>, CommandError> {
     // With `None`, the rate at which similar runs failed before the change decides how many must pass now.
-    let earlier_rate = Attachments::read(&kept.path).reproduction;
+    let earlier_rate = stored_rate(&kept.finding, &kept.path);
     let status = verify(&kept.finding, &earlier_rate, None, pool, SEARCH_TIME, &|text| progress.note(text))?;
     let line = format!("{}: {status}", kept.path.display());
     match status {

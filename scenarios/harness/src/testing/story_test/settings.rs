@@ -6,9 +6,8 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{KnownFailures, Limits, Schedules, TimeBudget};
-use crate::story::edition::{NO_WORKERS, StoryRules};
+use crate::story::rules::{NO_WORKERS, StoryRules};
 use crate::story::{Story, ThreadPolicy};
-use crate::support::versions::Edition;
 use crate::support::{date, duration};
 
 /// The number of seeds of a test that sets neither `seeds` nor `time`.
@@ -66,8 +65,14 @@ impl Default for Settings {
 
 impl Settings {
     /// See [`Story::edition`].
-    pub fn edition(self, edition: u32) -> Settings {
-        self.set("edition", Edition::numbered(edition), |settings, edition| settings.rules.edition = edition)
+    pub fn edition(self, _ignored: impl Sized) -> Settings {
+        self
+    }
+
+    /// See [`Story::ends_at_return`].
+    pub fn ends_at_return(mut self, ends_at_return: bool) -> Settings {
+        self.rules.ends_at_return = ends_at_return;
+        self
     }
 
     /// See [`Story::supervised_panics`].

@@ -29,8 +29,7 @@ pub struct HistoryNote {
     /// The times at which each client called its final reads.
     #[serde(default)]
     pub final_reads: BTreeMap<String, BTreeSet<u64>>,
-    /// The time at which the final reads began. It replaces `final_reads` if the lines identify clients by number,
-    /// because earlier versions reject `final_reads` in such a file.
+    /// The time at which the final reads began. It replaces `final_reads` if the lines identify clients by number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub final_from: Option<u64>,
     /// The anomalies that the story tolerates.

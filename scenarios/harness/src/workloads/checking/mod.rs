@@ -178,13 +178,7 @@ impl CheckRules {
 
 impl CheckResult {
     fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Self {
-        let mut failures = decision.failures(rules, final_from);
-        for failure in &mut failures {
-            // Older findings and known failures have a read of a refused write as `unexpected`.
-            if rules.producer == Producer::StoryFile && failure.identity == signature_of(Kind::AbortedRead) {
-                failure.former = Some(signature_of(Kind::Unexpected));
-            }
-        }
+        let failures = decision.failures(rules, final_from);
         let Decision { allowed, remarks, .. } = decision;
         let is_decided = failures.iter().all(|failure| failure.verdict == Verdict::Safety);
         Self { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
@@ -211,7 +205,7 @@ impl CheckResult {
             && let Some(lost) =
                 self.failures.iter_mut().find(|failure| failure.identity == signature_of(Kind::Lost))
         {
-            *lost = lost.clone().refined(signature.clone());
+            lost.identity = signature.clone();
         }
         if rules.tolerates(anomaly.kind, completeness) {
             if self.allowed.iter().all(|other| other.kind != anomaly.kind) {
@@ -223,14 +217,7 @@ impl CheckResult {
         if self.failures.iter().chain(&self.further).any(|failure| failure.identity == signature) {
             return;
         }
-        let mut failure = rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(signature);
-        if anomaly.kind == Kind::Diverged && rules.producer != Producer::RustTest {
-            // Earlier versions reported only the checker's violation, so files of known failures list only that.
-            let violation = self.failures.iter().find(|failure| failure.verdict == Verdict::Safety);
-            failure.former =
-                violation.map(|failure| failure.former.as_ref().unwrap_or(&failure.identity).clone());
-        }
-        self.further.push(failure);
+        self.further.push(rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(signature));
         let contradiction = Contradiction::among(anomaly.operations).with_headline_of(&anomaly.sentence);
         self.dispute.get_or_insert_with(|| Dispute::of_workload(history, contradiction));
         self.is_decided = true;

@@ -8,7 +8,6 @@ use std::path::Path;
 use super::InodeFile;
 use super::disks::{self, with_disk_of};
 use super::inode_file::Backing;
-use crate::engine::with_world;
 use crate::linux::kernel::abi::Fd;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Result, ensure, errno};
@@ -27,7 +26,7 @@ impl InodeFile {
     /// sync, when such pages differ from the data on disk.
     pub(super) fn evict(&self, range: Range<u64>) -> Result<()> {
         let Ok(file) = self.on_disk() else { return Ok(()) };
-        if self.files.mappings.has(self.id) || with_world(|world| world.rules.never_evicts_pages) {
+        if self.files.mappings.has(self.id) {
             return Ok(());
         }
         with_disk_of(file.number, |disk| disk.evict(file.number, range))

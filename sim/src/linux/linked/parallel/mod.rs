@@ -116,10 +116,7 @@ fn begins_parallel_runtime(thread: &Thread) -> bool {
     if !is_linked || runtime.runtime_flavor() == RuntimeFlavor::CurrentThread {
         return false;
     }
-    let is_wanted = match workers::workers_in_environment() {
-        Some(count) => count > 1,
-        None => with_world(|world| world.workers.settings.follows_runtime),
-    };
+    let is_wanted = workers::workers_in_environment().is_none_or(|count| count > 1);
     let is_parallel = is_wanted && runtime.metrics().num_workers() > 1;
     with_world(|world| {
         let used = &mut world.workers.used;

@@ -15,15 +15,8 @@ use crate::model::collect::CollectByInsert;
 use crate::process::AnyMain;
 
 /// Crates whose variables are copied. What these own is never changed or freed, but for the two below.
-const TRUSTED: [&str; 7] = [
-    "std",
-    "test",
-    "iced_x86",
-    "stormglass_sim",
-    "stormglass_harness",
-    "stormglass_frontends",
-    "stormglass_test",
-];
+const TRUSTED: [&str; 6] =
+    ["std", "test", "iced_x86", "stormglass_sim", "stormglass_harness", "stormglass_frontends"];
 const PANIC_HOOK: &str = "std::panicking::HOOK";
 const BACKTRACE_CACHE: &str = "::MAPPINGS_CACHE";
 

@@ -12,7 +12,6 @@ use std::cell::Cell;
 use std::ffi::c_int;
 
 use super::stalls::{Aim, Interest, Place};
-use crate::engine::with_world;
 use crate::linux::kernel::{Call, Result};
 use crate::linux::traced::thread::Thread;
 
@@ -70,8 +69,7 @@ impl Thread {
         let (rare, now) = (&stalls.rare_wake, self.machine.now());
         let has_woken = matches!(result, Ok(1..));
         let waiter = |ratio| has_woken.then(|| self.rare_waiter(call.arguments[0], ratio)).flatten();
-        let very_rare = waiter(VERY_RARE_WAIT_RATIO)
-            .filter(|_| !rare.watches_locks(now) && !with_world(|world| world.rules.lacks_stalls_at_locks));
+        let very_rare = waiter(VERY_RARE_WAIT_RATIO).filter(|_| !rare.watches_locks(now));
         let is_late = now < rare.runs_at.get();
         if let Some(tid) = very_rare.or_else(|| waiter(RARE_WAIT_RATIO).filter(|_| !is_late)) {
             rare.waker_tid.set(self.kernel.tid);

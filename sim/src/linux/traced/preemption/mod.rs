@@ -188,9 +188,7 @@ impl Thread {
     /// Returns the factor by which this thread sets fewer breakpoints, and stalls more often at each. Generated code
     /// has few stops anyway.
     fn thinning(&self) -> u64 {
-        let is_thinned = self.saves_stops()
-            && !self.space.code.borrow().has_generated()
-            && !with_world(|world| world.rules.keeps_dense_breakpoints);
+        let is_thinned = self.saves_stops() && !self.space.code.borrow().has_generated();
         if is_thinned { THINNING } else { 1 }
     }
 
@@ -198,7 +196,6 @@ impl Thread {
     /// test that is being searched for races, and has dense and long stalls instead.
     fn is_server(&self) -> bool {
         self.machine.handle.program.max_stall.is_none()
-            && !with_world(|world| world.rules.stalls_servers_like_tests)
     }
 
     /// Chooses a word on the stack that looks like a return into generated code. If it is none, it is just never reached.

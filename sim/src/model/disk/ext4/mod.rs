@@ -233,12 +233,12 @@ impl Disk {
         commits.then(|| self.journal.position())
     }
 
-    /// Makes the file system read-only after a failed journal commit, as ext4 does. If the disk is
-    /// configured to stay writable, records instead that the run relies on the POSIX model.
+    /// Makes the file system read-only after a failed journal commit, as ext4 does. Under the POSIX model it stays
+    /// writable.
     pub(super) fn abort_journal(&mut self) {
         match &mut self.ext4 {
-            Some(ext4) if !self.stays_writable => ext4.is_aborted = true,
-            _ => self.rely_on(FileSystem::Posix),
+            Some(ext4) => ext4.is_aborted = true,
+            None => self.rely_on(FileSystem::Posix),
         }
     }
 

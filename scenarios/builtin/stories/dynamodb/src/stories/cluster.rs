@@ -153,6 +153,7 @@ impl Cluster {
         };
         let storage = (0..groups).map(group).collect();
         let (routers, others) = start_others(world, plan, base.bugs, &base.probe);
+        others.iter().for_each(|node| base.stage.runs_indefinitely(*node));
         Cluster { base, routers, storage, metadata, others }
     }
 

@@ -95,6 +95,14 @@ async fn failover(stage: Stage) {
     for _ in 0..4 {
         cluster.client(|client| async move { client.compete(&KEYS[..2], 20).await });
     }
+    // The others mostly wait for transactions while a leader is cut off, so this client keeps asking it.
+    cluster.client(|mut client| async move {
+        let handle = client.handle.clone();
+        for _ in handle.steps(0..60) {
+            client.get(KEYS[0], true).await;
+            stormglass_sim::time::sleep(millis(50)).await;
+        }
+    });
     let weather = Weather::lasting(Duration::from_secs(1), Duration::from_secs(5)).partitions().crashes();
     let weather = weather.power_losses().pauses().disks().running_clocks();
     cluster.storm(weather, &cluster.storage[0], &KEYS).await;

@@ -71,7 +71,7 @@ impl Cluster {
                 async move { match reconfigurer::run(config).await {} }
             })
         });
-        let reconfigurers = reconfigurers.collect();
+        let reconfigurers = reconfigurers.inspect(|node| stage.runs_indefinitely(*node)).collect();
         base.check_history(spec::linearizable);
         Cluster { base, service, servers: nodes, reconfigurers }
     }

@@ -128,7 +128,7 @@ async fn redirects(stage: Stage) {
     let below = move |limit: usize| draw.below(limit as u64) as usize;
     let servers = [3, 5][below(2)];
     let (script, checks) = (start(&stage, servers), stage.clone());
-    world.node(&format!("s{}", servers + 1), futures::future::pending::<()>);
+    stage.runs_indefinitely(world.node(&format!("s{}", servers + 1), futures::future::pending::<()>));
     stage.client("c0", async move {
         let mut clerk = clerk(&checks, servers, PATIENCE);
         for _ in checks.each("leaders", 0..3 * servers) {

@@ -40,7 +40,7 @@ enum Focus {
 
 pub(super) fn stories() -> Vec<Story> {
     let story = Story::new("kvraft/generic", "Clients must see one store, despite faults", generic);
-    vec![story.edition(2).may_plant(raft::bugs::Bug::ALL.iter().map(|bug| bug.name()))]
+    vec![story.may_plant(raft::bugs::Bug::ALL.iter().map(|bug| bug.name()))]
 }
 
 fn address(id: u64) -> String {

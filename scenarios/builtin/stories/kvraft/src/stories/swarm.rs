@@ -12,7 +12,6 @@ use super::generic::Client;
 
 pub(super) fn story() -> Story {
     Story::new("kvraft/swarm", "The store is linearizable under faults of networks, disks and clocks", swarm)
-        .edition(3)
         .sometimes("leadership changed")
         .sometimes("a server restarted")
         .sometimes("a snapshot was restored")

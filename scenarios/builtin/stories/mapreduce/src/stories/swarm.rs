@@ -32,7 +32,6 @@ enum FirstWorker {
 pub(super) fn story() -> Story {
     let claim = "The output is that of a sequential run, despite faults of network, machines and disks";
     Story::new("mapreduce/swarm", claim, swarm)
-        .edition(3)
         .sometimes("a task got a backup")
         .sometimes("a completed map became void")
         .sometimes("the coordinator restarted")

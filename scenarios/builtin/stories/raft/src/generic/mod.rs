@@ -133,7 +133,7 @@ impl Settings {
             stage.world().disk(node, |disk| disk.configure(|it| it.sync = Latency::Uniform(sync / 20, sync)));
         }
         let weather = weather.max_down(stage.setting("max down", [1, 9, 9]));
-        cluster.strict().weather(weather).pause(millis(stage, "pause", [200, 80]))
+        cluster.weather(weather).pause(millis(stage, "pause", [200, 80]))
     }
 }
 

@@ -16,7 +16,7 @@ const SERVERS: u64 = 3;
 const STORM: Duration = Duration::from_secs(3);
 
 pub(super) fn story() -> Story {
-    Story::new("raft/generic", "Clients must see one list, despite faults", generic).edition(2)
+    Story::new("raft/generic", "Clients must see one list, despite faults", generic)
 }
 
 async fn generic(stage: Stage) {
@@ -30,5 +30,5 @@ async fn generic(stage: Stage) {
     let connect =
         async |first| Ok(Clerk::new(addresses_of("s", (first..=SERVERS).chain(1..first)), Config::default()));
     let weather = Weather::lasting(STORM, STORM).partitions().crashes().power_losses().pauses();
-    cluster.strict().weather(weather).run_with(Workload::list(), connect, call).await;
+    cluster.weather(weather).run_with(Workload::list(), connect, call).await;
 }

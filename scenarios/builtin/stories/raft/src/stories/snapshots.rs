@@ -28,7 +28,6 @@ pub(super) fn stories() -> Vec<Story> {
             "Servers restored from a snapshot recognize resent commands",
             sessions,
         )
-        .edition(2)
         .sometimes("a log was compacted"),
     ]
 }

@@ -13,7 +13,6 @@ use super::cluster::{Plan, RaftCluster};
 
 pub(super) fn story() -> Story {
     Story::new("raft/swarm", "The list is linearizable under all faults and membership changes", swarm)
-        .edition(3)
         .sometimes("leadership changed")
         .sometimes("a log was cut")
         .sometimes("a snapshot was installed")

@@ -26,7 +26,7 @@ const GROUPS: [Gid; 3] = [100, 101, 102];
 
 pub(super) fn stories() -> Vec<Story> {
     let story = Story::new("shardkv/generic", "Clients must see one store while shards move", generic);
-    vec![story.edition(2).may_plant(raft::bugs::Bug::ALL.iter().map(|bug| bug.name()))]
+    vec![story.may_plant(raft::bugs::Bug::ALL.iter().map(|bug| bug.name()))]
 }
 
 fn name(gid: Gid) -> String {

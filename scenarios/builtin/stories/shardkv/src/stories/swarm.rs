@@ -28,8 +28,7 @@ pub(super) fn stories() -> [Story; 2] {
         Story::new("shardkv/swarm_controllers", "The same with competing controllers", competing)
             .sometimes("a put ended as maybe"),
     ];
-    stories
-        .map(|story| story.edition(3).sometimes("a shard moved").sometimes("shardkv: a controller recovers"))
+    stories.map(|story| story.sometimes("a shard moved").sometimes("shardkv: a controller recovers"))
 }
 
 async fn swarm(stage: &Stage, controllers_compete: bool) {

@@ -32,13 +32,6 @@ impl Diagnosis {
         ends.iter().filter_map(|end| self.half_open(end).or_else(|| self.abandoned(end, &ends))).collect()
     }
 
-    /// Returns the state by which version 0.2.2 identified a stop with a half-open connection.
-    pub(super) fn former_state_of_connections(&self) -> Option<String> {
-        let role =
-            self.ends().iter().filter(|end| self.is_stranded(end)).find_map(|end| self.role_of(end.node))?;
-        Some(format!("{role} waits on a half-open connection"))
-    }
-
     fn ends(&self) -> Vec<ConnectionEnd> {
         let mut ends = self.world.connection_ends();
         ends.retain(|end| self.world.is_up(end.node));

@@ -71,16 +71,6 @@ impl Diagnosis {
         all.push(Exception { node, start: self.world.starts(node), at: self.world.now(), ended });
     }
 
-    /// Returns the state by which version 0.2.2 identified a stop after an exception.
-    pub(super) fn former_state_of_threads(&self) -> Option<String> {
-        let counts = |it: &&Exception| {
-            it.start == self.world.starts(it.node)
-                && matches!(&it.ended, Ended::Thread { report, .. } if !report.is_plain())
-        };
-        let role = self.exceptions.borrow().iter().filter(counts).find_map(|it| self.role_of(it.node))?;
-        Some(format!("an exception has ended a thread of {role}"))
-    }
-
     pub(super) fn uncaught_exceptions(&self) -> Vec<Observation> {
         let ends = self.world.connection_ends();
         let servers = Vec::from_iter(self.world.all_nodes().filter(|node| self.role_of(*node).is_some()));

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use stormglass_checker::Sort;
 use stormglass_harness::internal::verdict::ProcessEnd;
-use stormglass_harness::internal::{Clue, ErrorOrigin, Failure, FailureSignature, span};
+use stormglass_harness::internal::{Clue, Failure, FailureSignature, span};
 use stormglass_harness::{Stage, Verdict};
 use stormglass_sim::activity::FaultMark;
 use stormglass_sim::process::Exit;
@@ -65,14 +65,6 @@ struct Observation {
     state: Option<String>,
 }
 
-/// What is wrong at one time.
-#[derive(Clone, Default)]
-struct Snapshot {
-    observations: Vec<Observation>,
-    /// The state by which version 0.2.2 identified a stop. Ids in users' files derive from it.
-    former_state: Option<String>,
-}
-
 pub(super) struct Diagnosis {
     world: World,
     setup: &'static Setup,
@@ -80,7 +72,7 @@ pub(super) struct Diagnosis {
     /// The time at which the final clients started.
     audited_from: Cell<Option<Duration>>,
     /// What was wrong at `EARLY_LOOK`.
-    early: RefCell<Snapshot>,
+    early: RefCell<Vec<Observation>>,
 }
 
 impl Diagnosis {
@@ -105,7 +97,6 @@ impl Diagnosis {
                 sleep(EARLY_LOOK).await;
                 let mut early = diagnosis.snapshot();
                 early
-                    .observations
                     .iter_mut()
                     .for_each(|it| it.since += &format!(" (as of {})", span(diagnosis.world.now())));
                 diagnosis.early.replace(early);
@@ -114,7 +105,7 @@ impl Diagnosis {
     }
 
     /// Returns what explains a client's exit code, if that says that the service had stopped.
-    fn snapshot_of_stop(&self, code: i32) -> Option<Snapshot> {
+    fn snapshot_of_stop(&self, code: i32) -> Option<Vec<Observation>> {
         match code {
             Clue::STOPPED => Some(self.snapshot()),
             Clue::LATE => Some(self.early.borrow().clone()),
@@ -122,14 +113,13 @@ impl Diagnosis {
         }
     }
 
-    fn snapshot(&self) -> Snapshot {
+    fn snapshot(&self) -> Vec<Observation> {
         let mut all = self.uncaught_exceptions();
         all.extend(self.dead_connections());
         all.order_by_key(|it| it.sign);
         let mut seen = BTreeSet::new();
         all.retain(|it| seen.insert(it.what.clone()));
-        let former_state = self.former_state_of_threads().or_else(|| self.former_state_of_connections());
-        Snapshot { observations: all, former_state }
+        all
     }
 
     fn clues(&self, failure: &Failure) -> Vec<Clue> {
@@ -138,7 +128,7 @@ impl Diagnosis {
             _ => None,
         };
         let has_stopped = of_stop.is_some() || failure.verdict == Verdict::Liveness;
-        let all = of_stop.unwrap_or_else(|| self.snapshot()).observations;
+        let all = of_stop.unwrap_or_else(|| self.snapshot());
         let Some(strongest) = all.first().map(|it| it.sign) else { return Vec::new() };
         // The weaker signs also occur in healthy systems, or are effects of the stronger ones.
         let is_telling = |sign| match sign {
@@ -169,12 +159,9 @@ impl Diagnosis {
         else {
             return;
         };
-        let mut own = snapshot.observations.into_iter().filter(|it| self.is_of_application(it.node));
+        let mut own = snapshot.into_iter().filter(|it| self.is_of_application(it.node));
         let state = own.find_map(|it| Some(format!("{} {}", self.role_of(it.node)?, it.state?)));
-        let origin = &mut end.symptoms.origin;
-        end.symptoms.former_origin =
-            Some(ErrorOrigin { context: snapshot.former_state, last_line: None, ..origin.clone() });
-        origin.context = state;
+        end.symptoms.origin.context = state;
     }
 
     /// Returns the name of a node's table, or `None` for a client.

@@ -106,7 +106,7 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
     if let Some(membership) = run.setup.nodes.iter().find_map(|node| node.membership.as_ref()) {
         run.stage.context().faults.set_membership(membership.rules, &members, changes(all.clone()));
     }
-    let Some(storm) = &run.setup.storm else { return };
+    let storm = &run.setup.storm;
     run.stage.context().faults.set_max_actions(storm.max_actions);
     let targets = || storm.nodes.iter().map(|at| &nodes[*at]);
     let names = BTreeSet::from_iter(targets().flat_map(|node| node.member.commands.keys()));

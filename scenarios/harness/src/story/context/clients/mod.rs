@@ -51,7 +51,7 @@ struct TrackerState {
     story_clients: Vec<NodeId>,
     /// The nodes whose client task has completed.
     finished: Vec<NodeId>,
-    /// The end of the latest storm. It is only recorded from edition 2 on.
+    /// The end of the latest storm.
     storm_end: Option<StormEnd>,
     /// The time since which every step has been skipped because `shrink` removed it. `None` if the latest step ran.
     steps_removed_since: Option<Duration>,
@@ -134,8 +134,7 @@ impl ClientTracker {
     /// Returns whether a wait for an operation, which `began` then, should end because `shrink` has removed them all.
     pub fn waits_for_removed_steps(&self, began: Duration) -> bool {
         let state = self.state.borrow();
-        self.setup.options.switches().skips_removed_steps
-            && state.steps_removed_since.is_some_and(|since| self.world.now() >= since.max(began) + MAX_IDLE)
+        state.steps_removed_since.is_some_and(|since| self.world.now() >= since.max(began) + MAX_IDLE)
     }
 
     pub(crate) fn describe_wait(&self, describe: impl Fn(&str) -> Option<String> + 'static) {

@@ -35,10 +35,8 @@ impl ClientTracker {
 
     /// Records that the storm has ended, and the phase after it, the *calm*, begins.
     pub(crate) fn note_storm_end(&self) {
-        if self.setup.story.edition.awaits_programs {
-            let end = StormEnd { at: self.world.now(), answers: self.answers() };
-            self.state.borrow_mut().storm_end = Some(end);
-        }
+        let end = StormEnd { at: self.world.now(), answers: self.answers() };
+        self.state.borrow_mut().storm_end = Some(end);
     }
 
     pub(crate) fn storm_ended_at(&self) -> Option<Duration> {
@@ -51,17 +49,6 @@ impl ClientTracker {
         self.state.borrow_mut().story_clients = nodes;
     }
 
-    /// Returns whether a node's code is written for the simulator's API.
-    pub(crate) fn is_native(&self, node: NodeId) -> bool {
-        !self.world.is_linked(node) && !self.world.is_executable(node)
-    }
-
-    /// Returns whether the role of a node is inferred from its traffic if the story declares none. Before edition 3,
-    /// native nodes had only declared roles.
-    pub(crate) fn infers_role(&self, node: NodeId) -> bool {
-        !self.is_native(node) || self.setup.story.edition.counts_every_failure
-    }
-
     pub(crate) fn has_listened(&self, node: NodeId) -> bool {
         self.world.has_ever_listened(node) || self.world.is_listening(node)
     }
@@ -72,8 +59,19 @@ impl ClientTracker {
             return true;
         }
         !self.state.borrow().servers.contains(&node)
-            && self.infers_role(node)
+            && !self.only_hosts_tasks(node)
             && self.behaves_like_client(node)
+    }
+
+    /// Returns whether a `check` runs tasks of its own on a native node that serves nothing. The test awaits those
+    /// itself, and the main function of such a node is usually `pending`.
+    fn only_hosts_tasks(&self, node: NodeId) -> bool {
+        let world = self.world;
+        self.setup.story.has_no_stage
+            && world.has_task_of_test(node)
+            && !world.is_linked(node)
+            && !world.is_executable(node)
+            && !self.has_listened(node)
     }
 
     /// Returns whether a node has contacted others, has never listened, and no other node has tried to reach it.
@@ -85,7 +83,9 @@ impl ClientTracker {
         let has_tried_it = |other| {
             other != node && world.failed_attempt(other).is_some_and(|attempt| attempt.server == Some(node))
         };
-        !self.has_listened(node) && has_contacted_others() && !world.all_nodes().any(has_tried_it)
+        // A server of calls has no port while it is down.
+        let is_server = self.has_listened(node) || world.has_served_calls(node);
+        !is_server && has_contacted_others() && !world.all_nodes().any(has_tried_it)
     }
 
     /// Returns what a pass requires: a `Server` must keep running, a `Job` must finish, and a `Workload` may do either.
@@ -99,6 +99,8 @@ impl ClientTracker {
             Expectation::Workload
         } else if is_client {
             Expectation::Job
+        } else if self.only_hosts_tasks(node) {
+            Expectation::Workload
         } else {
             Expectation::Unknown
         }
@@ -126,11 +128,8 @@ impl ClientTracker {
         self.world.all_nodes().filter(move |node| self.is_running_as(*node, expectation))
     }
 
-    /// Returns the client processes that the story must still wait for. Edition 1 waits for none.
+    /// Returns the client processes that the story must still wait for.
     pub(crate) fn unfinished_processes(&self) -> Vec<NodeId> {
-        if !self.setup.story.edition.awaits_programs {
-            return Vec::new();
-        }
         self.running(Expectation::Job).filter(|node| !self.has_client_task(*node)).collect()
     }
 

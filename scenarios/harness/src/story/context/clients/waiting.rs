@@ -132,21 +132,16 @@ impl ClientTracker {
     }
 
     /// Returns whether a wait may skip the polls that cannot end it. Each poll is an event that a schedule may reorder,
-    /// so skipping would change the runs of plain edition 1 stories, older findings and exhaustive searches.
+    /// so an exhaustive search keeps them all.
     fn skips_polls(&self) -> bool {
-        self.setup.story.tracks_native_nodes()
-            && self.setup.options.switches().skips_polls
-            && self.setup.random.get().schedule != Schedule::Asynchronous
+        self.setup.random.get().schedule != Schedule::Asynchronous
     }
 
     /// Waits in turn for the roles to become clear, for the clients to finish, and for the servers to recover. `limit`
     /// is the virtual time at which the whole run must end.
     pub(crate) async fn finish(&self, limit: Duration) {
-        if !self.setup.story.edition.awaits_programs {
-            return self.await_all(DEADLINE).await;
-        }
         // A process without a role may still turn out to be a server or a client, or reach its assertions.
-        let is_undetermined = |node| self.infers_role(node) && !self.has_listened(node);
+        let is_undetermined = |node| !self.has_listened(node);
         self.wait_while(DEADLINE, limit, &|| self.running(Expectation::Unknown).any(is_undetermined)).await;
         self.wait_while(DEADLINE, limit, &|| self.may_have_datagram_client()).await;
         self.await_story_clients(limit).await;
@@ -154,18 +149,15 @@ impl ClientTracker {
         let is_starting = |node| self.has_listened(node) && !self.world.is_listening(node);
         let is_recovering = || self.awaits_answer() || self.running(Expectation::Server).any(is_starting);
         self.wait_while(DEADLINE, limit, &is_recovering).await;
-        let needs_grace = |node| self.infers_role(node) || self.expectation(node) == Expectation::Workload;
-        if self.world.all_nodes().any(needs_grace) {
+        if self.world.all_nodes().next().is_some() {
             self.let_run_for(GRACE, limit).await;
         }
     }
 
     /// Returns whether the story has checked nothing and has no client, but several nodes without a role still run. One
-    /// of them is then probably a client that looks like a server, because it has a socket for datagrams. Only the
-    /// edition that counts every failure waits for it.
+    /// of them is then probably a client that looks like a server, because it has a socket for datagrams.
     fn may_have_datagram_client(&self) -> bool {
-        self.setup.story.edition.counts_every_failure
-            && !self.evidence.has_claim()
+        !self.evidence.has_claim()
             && self.running(Expectation::Unknown).count() > 1
             && self.running(Expectation::Unknown).any(|node| !self.world.has_ever_listened(node))
             && self.client_nodes().next().is_none()

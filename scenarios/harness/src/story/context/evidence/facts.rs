@@ -8,9 +8,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::process::Usage;
 
 use super::RunEvidence;
-use crate::outcome::verdict::{
-    self, AnswerSummary, Evidence, NodePanic, NodeRecord, Process, SanitizerReport,
-};
+use crate::outcome::verdict::{self, AnswerSummary, Evidence, NodeRecord, Process, SanitizerReport};
 use crate::outcome::{
     ActionCounts, ErrorCounts, ErrorSource, Failure, MissingEvidence, Operations, QuotedError,
 };
@@ -226,18 +224,16 @@ impl RunEvidence {
         self.facts().rust.has_claim
     }
 
-    /// Records how the nodes of a Rust story have ended. With `is_strict`, their errors and caught panics are failures.
+    /// Records how the nodes of a Rust story have ended.
     pub(in crate::story) fn set_final_state(
         &self,
-        is_strict: bool,
         nodes: Vec<NodeRecord>,
-        panics: Vec<NodePanic>,
+        awaits_nodes: bool,
         awaits_answer: bool,
     ) {
         let story = &mut self.facts().rust;
-        story.is_strict = is_strict;
         story.nodes = nodes;
-        story.panics = panics;
+        story.awaits_nodes = awaits_nodes;
         story.awaits_answer = awaits_answer;
     }
 

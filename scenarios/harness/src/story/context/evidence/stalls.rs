@@ -102,7 +102,6 @@ impl RunEvidence {
                 |other: &&Process| process.subject == ProcessKind::Client || other.identity_role == role;
             if keeps_failing(process) {
                 let (error, last_line) = (process.last_exit_message(), process.last_exit_line());
-                let cause = cause.or_else(|| process.last_exit_cause());
                 suspects.push(StuckProcess { role, error, last_line, cause });
             } else if stuck.contains(&process.name) && !failing.iter().any(waits_for) {
                 let mut error = state.last_errors.get(&index).and_then(|read| read());

@@ -31,7 +31,7 @@ const MAX_DURATION: Duration = Duration::from_millis(500);
 impl FaultControl {
     /// Draws whether faults begin while the cluster forms.
     pub fn draws_early_faults(&self, weather: Weather) -> bool {
-        let is_possible = !weather.in_edition(self.setup.story.edition).allowed(KINDS).is_empty();
+        let is_possible = !weather.allowed(KINDS).is_empty();
         if !is_possible || !self.conditions.are_drawn() {
             self.conditions.skip(Dimension::Start, "none of the kinds of faults suits it");
             return false;
@@ -65,7 +65,7 @@ impl FaultControl {
         servers: &[NodeId],
         recover: impl AsyncFn(NodeId),
     ) -> bool {
-        let kinds = weather.in_edition(self.setup.story.edition).allowed(KINDS);
+        let kinds = weather.allowed(KINDS);
         let rng = &mut SmallRng(RandomStream::Weather("forming").open(self.world).next_u64());
         // Some seeds strike in the first milliseconds, and others spread their faults over seconds.
         let max_gap = rng.divide_by_up_to(MAX_GAP, 16);

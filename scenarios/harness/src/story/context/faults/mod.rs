@@ -54,8 +54,7 @@ impl FaultControl {
         clients: Rc<ClientTracker>,
         conditions: Rc<SeedConditions>,
     ) -> Self {
-        // The default faults then include disk errors, after which a simulated operator restarts a server.
-        let operator = OperatorState::new(setup.story.edition.has_all_faults, setup.live_restarts);
+        let operator = OperatorState::new(setup.live_restarts);
         Self {
             world,
             setup,

@@ -40,8 +40,6 @@ impl FaultControl {
     ) -> LocalBoxFuture<'a, ()> {
         Box::pin(async move {
             let (world, topology) = (self.world, &self.topology(servers, clients));
-            let edition = self.setup.story.edition;
-            let weather = weather.in_edition(edition);
             if !weather.has_faults() {
                 self.evidence.note_no_faults_wanted();
             }
@@ -53,7 +51,6 @@ impl FaultControl {
                 actions,
                 has_workload: self.with(|storm| storm.has_workload),
                 checks_progress: self.with(|storm| storm.progress.is_checked),
-                has_all_faults: edition.has_all_faults,
                 is_lossy: false,
             };
             let (_, longest_storm) = weather.lasts;
@@ -141,18 +138,9 @@ impl FaultControl {
     /// Draws the plan of a storm. A script or faults from a finding, which the run's options hold, replace it.
     fn plan(&self, inputs: &PlanInputs<'_>, dependencies: &[NodeId]) -> StormPlan {
         let (PlanInputs { world, weather, topology, .. }, options) = (inputs, &self.setup.options);
-        let has_strategies = self.setup.story.edition.has_fault_strategies;
-        if has_strategies {
-            // Fault strategies wait for events, which native nodes emit only on request.
-            include_native_nodes();
-        }
+        // Fault strategies wait for events, which native nodes emit only on request.
+        include_native_nodes();
         let final_restart = FinalRestart::draw(inputs, options.strategy);
-        // Executables get a fault strategy in every edition.
-        if !has_strategies && !topology.servers.iter().any(|node| world.is_executable(*node)) {
-            let mut plan = StormPlan::without_strategy(inputs);
-            plan.script.final_restart = final_restart;
-            return plan;
-        }
         // Draw a plan even if a script replaces it below, since the runs that verify a fix may copy these decisions.
         let mut plan = if self.conditions.has(Condition::RareFaults) {
             StormPlan::with_rare_faults(inputs)
@@ -161,7 +149,7 @@ impl FaultControl {
                 .unwrap_or_else(|| StormPlan::with_strategy(inputs, options.strategy))
         };
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
-        // The index of this storm among those with a fault strategy, each of which records a script.
+        // The index of this storm among those with random faults, each of which records a script.
         let number = self.with(|storm| storm.record.scripts.len());
         if let Some(script) = options.scripts.get(number) {
             plan = StormPlan::of_script(script.clone(), weather);
@@ -195,7 +183,7 @@ impl FaultControl {
     }
 
     fn injector(&self, topology: Topology) -> Injector {
-        if let Some(operator) = self.operator().filter(|_| self.setup.story.edition.has_all_faults) {
+        if let Some(operator) = self.operator() {
             operator.watch(&topology.servers);
         }
         Injector::new(self.world, &self.storm, topology)

@@ -4,8 +4,6 @@
 use std::arch::x86_64::{__cpuid_count, CpuidResult};
 use std::sync::LazyLock;
 
-use crate::engine::with_world;
-
 const EXTENDED: u32 = 0x8000_0000;
 const VENDOR: &[u8; 12] = b"GenuineIntel";
 const BRAND: &[u8] = b"Stormglass x86-64-v3 @ 1.00GHz";
@@ -98,9 +96,8 @@ pub(super) fn leaf(leaf: u32, index: u32, core: u32, count: u32) -> [u32; 4] {
                 bits((0..=9).chain(11..=17).chain([19, 23, 24, 25, 26])) | u32::from(count > 1) << 28;
             [SIGNATURE, core << 24 | count << 16 | (LINE / 8) << 8, FEATURES.basic, oldest]
         }
-        // The descriptor 0xff refers to leaf 4, which glibc then reads dozens of times at each start of a program.
-        (2, _) if with_world(|world| world.rules.lacks_cache_descriptors) => [0xff01, 0, 0, 0],
-        // Each byte of `ebx` describes one of the caches of leaf 4.
+        // Each byte of `ebx` describes one of the caches. Without them, glibc would read leaf 4 dozens of times at each
+        // start of a program.
         (2, _) => [1, 0x4721_302c, 0, 0],
         (4, 0) => cache(1, 1, 32),
         (4, 1) => cache(1, 2, 32),

@@ -5,7 +5,6 @@ use std::fmt::Write;
 use super::process::Task;
 use super::procfs::{cpu_list, kilobytes, ticks};
 use super::sysfs::cpu_mask;
-use crate::engine::with_world;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::clock::Clock;
 use crate::linux::kernel::io::IoCounts;
@@ -203,8 +202,7 @@ fn status(caller: &Caller<'_>, task: &Task) -> String {
 /// A fork shares one written page of each private mapping with its parent. Redis on arm64 does not start without that.
 pub(super) fn smaps(task: &Task, maps: &[u8]) -> String {
     let mut left = task.process.memory_use().resident;
-    let is_fork =
-        !task.process.family.has_executed.get() && !with_world(|world| world.rules.smaps_ignores_forks);
+    let is_fork = !task.process.family.has_executed.get();
     let with_sizes = |line: &str| {
         let mut fields = line.split(['-', ' ']);
         let mut address = || u64::from_str_radix(fields.next()?, 16).ok();

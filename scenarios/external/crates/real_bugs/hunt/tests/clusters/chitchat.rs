@@ -33,7 +33,7 @@ async fn view(handle: &ChitchatHandle) -> Result<BTreeMap<String, Vec<String>>, 
     Ok(states.iter().map(|(id, state)| (id.node_id.to_string(), entries(state))).collect())
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 async fn all_views_converge(stage: Stage) {
     let cluster = stage.cluster().embedded("n", 3, start).converges(view);
     // Each node has its own keys, and forgets them at a restart.

@@ -6,7 +6,7 @@ use fjall::{Database, KeyspaceCreateOptions, PersistMode};
 use stormglass::Stage;
 use stormglass::cluster::{Feature, StoreOp, Workload};
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 async fn keeps_what_was_persisted(stage: Stage) {
     let ingests = stage.setting("ingests", [false, true]);
     let cluster = stage.cluster().embedded("n", 1, async |_| {

@@ -9,7 +9,7 @@ async fn ask(server: &Server, request: Request) -> Result<Option<String>, OpErro
     server.call(request).await?.map_err(|_| OpError::Refused)
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 async fn survives_changes_of_members(stage: Stage) {
     let steps_down = stage.setting("a removed leader steps down", [true, false]);
     stage

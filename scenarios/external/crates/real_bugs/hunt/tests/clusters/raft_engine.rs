@@ -112,27 +112,27 @@ async fn test(stage: Stage, weather: Weather, calls: Calls) {
         .await;
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 async fn survives_power_losses(stage: Stage) {
     test(stage, Weather::default().with(Kind::Holds), Calls::Neither).await;
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 async fn survives_failed_writes(stage: Stage) {
     test(stage, Weather::default().with(Kind::FullDisks).with(Kind::WriteErrors), Calls::Neither).await;
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 async fn survives_failed_reads(stage: Stage) {
     test(stage, Weather::default().with(Kind::ReadErrors), Calls::Neither).await;
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 async fn sync_makes_writes_durable(stage: Stage) {
     test(stage, Weather::default(), Calls::Sync).await;
 }
 
-#[stormglass::story(edition = 2)]
+#[stormglass::story]
 async fn deleted_pairs_stay_deleted(stage: Stage) {
     test(stage, Weather::default(), Calls::Delete).await;
 }

@@ -1,0 +1,280 @@
+//! Converts a [`RunResult`] to and from JSON. Files of all formats have these keys, though early ones lack some.
+//!
+//! The fields are copied one to one, except for the failures. Up to format 5 a run had only one violation, stored as
+//! `fall` and `identities`. These keys are still written, and `failures` only if they do not say everything.
+
+use std::collections::BTreeMap;
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use stormglass_sim::Schedule;
+
+use crate::faults::{AppliedFault, InjectedFault, Script};
+use crate::outcome::{
+    Clue, EventCounts, Examination, Failure, FailureSignature, MissingEvidence, PhaseCosts, RoleCounts,
+    RunOptions, RunOrigin, RunResult, StoryKind, Tested, Verdict, Violation, hex, is_default,
+};
+
+#[derive(Serialize, Deserialize)]
+struct ResultJson {
+    story: String,
+    seed: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    lineage: RunOrigin,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    bug: Option<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    schedule: Schedule,
+    #[serde(default, skip_serializing_if = "is_default")]
+    explicit_schedule: bool,
+    #[serde(default, skip_serializing_if = "RunOptions::is_default")]
+    rules: RunOptions,
+    verdict: Verdict,
+    /// The violation of the first failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fall: Option<Violation>,
+    /// The failure signatures of `fall`. Empty if the violated claim alone identifies the failure.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    identities: Vec<FailureSignature>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    failures: Vec<JsonFailure>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    gaps: Vec<MissingEvidence>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    clues: Vec<Clue>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    disputed_value: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    excuse: Option<String>,
+    at_ns: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "hex")]
+    digest: Option<u64>,
+    #[serde(default)]
+    events: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    costs: PhaseCosts,
+    #[serde(default, skip_serializing_if = "is_default")]
+    role_counts: RoleCounts,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    seen: EventCounts,
+    #[serde(default, skip_serializing_if = "Tested::is_empty")]
+    tested: Tested,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    profile: Option<StoryKind>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    faults: Vec<InjectedFault>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    longest_faults_ns: BTreeMap<String, u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    steps: Vec<AppliedFault>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    scripts: Vec<Script>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    weather: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    converged_ns: Option<u64>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    settings: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    conditions: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    file: Option<String>,
+    /// This field is only passed between processes, and is never stored in a file.
+    #[serde(default, skip_serializing_if = "is_default")]
+    examination: Examination,
+}
+
+#[derive(Serialize, Deserialize)]
+struct JsonFailure {
+    #[serde(default)]
+    id: String,
+    verdict: Verdict,
+    /// Left out if it equals `fall`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    violation: Option<Violation>,
+    /// Left out if the claim identifies the failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    identity: Option<FailureSignature>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    former: Option<FailureSignature>,
+}
+
+/// Returns whether a signature says more than which check and claim were violated.
+fn is_specific(identity: &FailureSignature) -> bool {
+    !matches!(identity, FailureSignature::Check { .. })
+}
+
+/// Returns one failure for each signature of the violation `fall`.
+fn failures_of(verdict: Verdict, fall: Violation, identities: Vec<FailureSignature>) -> Vec<Failure> {
+    Failure::new(verdict, fall).split(identities)
+}
+
+impl JsonFailure {
+    fn new(failure: Failure, fall: Option<&Violation>) -> JsonFailure {
+        let Failure { verdict, violation, identity, former } = failure;
+        JsonFailure {
+            id: identity.id(),
+            verdict,
+            violation: (Some(&violation) != fall).then_some(violation),
+            identity: is_specific(&identity).then_some(identity),
+            former,
+        }
+    }
+
+    fn read(self, fall: &Violation) -> Failure {
+        let plain = Failure::new(self.verdict, self.violation.unwrap_or_else(|| fall.clone()));
+        Failure { identity: self.identity.unwrap_or(plain.identity), former: self.former, ..plain }
+    }
+}
+
+impl Serialize for RunResult {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let mut run = self.clone();
+        let identities: Vec<_> = self.identities().into_iter().filter(is_specific).collect();
+        if let [only] = &run.failures[..]
+            && run.failures == failures_of(run.verdict, only.violation.clone(), identities.clone())
+        {
+            run.failures.clear();
+        }
+        let fall = self.violation();
+        ResultJson {
+            fall: fall.cloned(),
+            identities,
+            failures: run.failures.into_iter().map(|failure| JsonFailure::new(failure, fall)).collect(),
+            excuse: run.inconclusive,
+            profile: (run.profile != StoryKind::Linked).then_some(run.profile),
+            story: run.story,
+            seed: run.seed,
+            lineage: run.lineage,
+            bug: run.bug,
+            schedule: run.schedule,
+            explicit_schedule: run.has_explicit_schedule,
+            rules: run.rules,
+            verdict: run.verdict,
+            gaps: run.gaps,
+            clues: run.clues,
+            disputed_value: run.disputed_value,
+            at_ns: run.at_ns,
+            digest: run.digest,
+            events: run.events,
+            costs: run.costs,
+            role_counts: run.role_counts,
+            seen: run.seen,
+            tested: run.tested,
+            faults: run.faults,
+            longest_faults_ns: run.longest_faults_ns,
+            steps: run.steps,
+            scripts: run.scripts,
+            weather: run.weather,
+            converged_ns: run.converged_ns,
+            settings: run.settings,
+            conditions: run.conditions,
+            file: run.file,
+            examination: run.examination,
+        }
+        .serialize(to)
+    }
+}
+
+impl<'de> Deserialize<'de> for RunResult {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<RunResult, D::Error> {
+        let json = ResultJson::deserialize(from)?;
+        let failures = match json.fall {
+            None if json.verdict.is_failure() || !json.failures.is_empty() => {
+                return Err(D::Error::missing_field("fall"));
+            }
+            None => Vec::new(),
+            Some(fall) if json.failures.is_empty() => failures_of(json.verdict, fall, json.identities),
+            Some(fall) => json.failures.into_iter().map(|failure| failure.read(&fall)).collect(),
+        };
+        Ok(RunResult {
+            failures,
+            inconclusive: json.excuse,
+            profile: json.profile.unwrap_or_else(|| StoryKind::of_stored_name(&json.story)),
+            story: json.story,
+            seed: json.seed,
+            lineage: json.lineage,
+            bug: json.bug,
+            schedule: json.schedule,
+            has_explicit_schedule: json.explicit_schedule,
+            rules: json.rules,
+            verdict: json.verdict,
+            gaps: json.gaps,
+            clues: json.clues,
+            disputed_value: json.disputed_value,
+            at_ns: json.at_ns,
+            digest: json.digest,
+            events: json.events,
+            costs: json.costs,
+            role_counts: json.role_counts,
+            seen: json.seen,
+            tested: json.tested,
+            faults: json.faults,
+            longest_faults_ns: json.longest_faults_ns,
+            steps: json.steps,
+            scripts: json.scripts,
+            weather: json.weather,
+            converged_ns: json.converged_ns,
+            settings: json.settings,
+            conditions: json.conditions,
+            file: json.file,
+            examination: json.examination,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json, to_value};
+
+    use super::*;
+    use crate::campaign::stored::Outcome;
+
+    fn result() -> RunResult {
+        let anomaly = |class: &str| FailureSignature::Anomaly { class: class.into() };
+        let history = Failure::new(Verdict::Safety, Violation::new("history", "c", "w"));
+        let mut run =
+            RunResult::lost("kv/x", u64::MAX, Some("b"), Verdict::Safety, history.violation.clone());
+        run.failures = vec![
+            history.clone().identified_as(anomaly("G2")),
+            Failure { former: Some(anomaly("G")), ..history.identified_as(anomaly("G0")) },
+            Failure::new(Verdict::Liveness, Violation::new("converges", "it ends", "it does not")),
+        ];
+        run.rules.known.insert("0123456789".into());
+        run.tested.restarts = 2;
+        RunResult {
+            digest: Some(u64::MAX - 1),
+            gaps: vec![MissingEvidence::NoRead],
+            profile: StoryKind::Executables,
+            ..run
+        }
+    }
+
+    #[test]
+    fn a_result_survives_json_and_the_public_outcome() {
+        let json = to_value(result()).unwrap();
+        assert_eq!(json["digest"], "0xfffffffffffffffe");
+        assert_eq!(json["identities"][1], json!({"kind": "anomaly", "class": "G0"}));
+        assert!(json["profile"] == "executables" && json["seen"].is_null(), "{json}");
+        let outcome: Outcome = from_value(json).unwrap();
+        assert_eq!((outcome.fall.as_ref(), outcome.tested().restarts), (result().violation(), 2));
+        assert_eq!(from_value::<RunResult>(to_value(outcome).unwrap()).unwrap(), result());
+    }
+
+    #[test]
+    fn the_public_outcome_names_the_options_of_its_run() {
+        let mut run = RunResult { seed: 3, has_explicit_schedule: true, ..result() };
+        run.rules.strategy = "walk".parse().unwrap();
+        let outcome: Outcome = from_value(to_value(run).unwrap()).unwrap();
+        assert_eq!(outcome.reference(), "kv/x:3:b --schedule random --strategy walk");
+    }
+
+    #[test]
+    fn an_earlier_outcome_has_a_failure_for_each_identity_and_a_damaged_one_is_refused() {
+        let mut json = to_value(result()).unwrap();
+        json.as_object_mut().unwrap().remove("failures");
+        assert_eq!(from_value::<RunResult>(json.clone()).unwrap().identities(), result().identities());
+        json.as_object_mut().unwrap().remove("fall");
+        assert!(from_value::<RunResult>(json).is_err());
+    }
+}
