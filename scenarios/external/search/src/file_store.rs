@@ -17,17 +17,25 @@ pub(crate) fn stories() -> [Story; 2] {
 /// Keeps each key in a file of its own.
 struct FileStore {
     folder: File,
+    /// Whether a write may be visible, but not yet durable, as after a crash or a failed sync. Nobody may read it then.
+    needs_sync: bool,
 }
 
 impl FileStore {
     fn open() -> io::Result<FileStore> {
-        let folder = File::open(".")?;
-        // A crash may have left a write that is visible, but not yet durable.
-        folder.sync_all()?;
-        Ok(FileStore { folder })
+        Ok(FileStore { folder: File::open(".")?, needs_sync: true })
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        if self.needs_sync {
+            self.folder.sync_all()?;
+            self.needs_sync = false;
+        }
+        Ok(())
     }
 
     fn apply(&mut self, op: KvOp) -> io::Result<Option<String>> {
+        self.sync()?;
         match op {
             KvOp::Get { key } if fs::exists(&key)? => fs::read_to_string(key).map(Some),
             KvOp::Get { .. } => Ok(None),
@@ -36,7 +44,8 @@ impl FileStore {
                 file.write_all(value.as_bytes())?;
                 file.sync_all()?;
                 fs::rename("next", key)?;
-                self.folder.sync_all().map(|()| None)
+                self.needs_sync = true;
+                self.sync().map(|()| None)
             }
         }
     }

@@ -108,5 +108,5 @@ fn stop_signal() -> impl Future<Output = ()> {
 
 #[cfg(not(unix))]
 fn stop_signal() -> impl Future<Output = ()> {
-    pending()
+    std::future::pending()
 }
