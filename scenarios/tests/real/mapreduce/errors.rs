@@ -37,7 +37,7 @@ fn invalid_arguments_are_reported_before_files_are_written() {
         ("wc in -o in/deeper", "--output in/deeper: Not a directory"),
         ("wc in -o /proc/out", "--output /proc/out: "),
         ("wc in -o out --reduce 0", "'0' for '--reduce <R>'"),
-        ("wc in -o out --split 1T", "'1T' is not a size: write 4096"),
+        ("wc in -o out --split 1X", "'1X' is not a size"),
         ("wc in -o out --listen 0.0.0.0:7000", "'0.0.0.0:7000' is not the address of one machine"),
         (&format!("wc in -o out --listen {taken}"), "Address already in use"),
         ("worker --join nonsense", "'nonsense' is not an address"),
