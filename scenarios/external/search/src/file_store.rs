@@ -17,7 +17,7 @@ pub(crate) fn stories() -> [Story; 2] {
 /// Keeps each key in a file of its own.
 struct FileStore {
     folder: File,
-    /// Whether a write may be visible, but not yet durable, as after a crash or a failed sync. Nobody may read it then.
+    /// Whether a write may be visible, but not yet durable, as after a crash or a failed sync.
     needs_sync: bool,
 }
 

@@ -257,5 +257,5 @@ time.sleep(99)";
         "{off}"
     );
     let wrong = report("workarounds = ['ruby']");
-    assert!(wrong.contains("s.toml:13") && wrong.contains("\"jvm\""), "{wrong}");
+    assert!(wrong.contains("s.toml:14") && wrong.contains("\"jvm\""), "{wrong}");
 }
