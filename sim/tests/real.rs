@@ -182,11 +182,18 @@ fn an_aborted_task_ends_soon_but_not_at_once() {
 }
 
 #[test]
-fn who_joins_a_task_may_handle_its_panic() {
-    in_every_world(|| async {
+fn who_joins_a_task_may_handle_its_supervised_panic() {
+    let supervisor = || async {
         let panicked = task::spawn(async { panic!("expected") }).await.expect_err("it panics");
         assert!(panicked.is_panic());
-    });
+    };
+    real::block_on(supervisor()).expect("a runtime");
+    let mut sim = Sim::new(Seed(1));
+    sim.supervised_panics(["expected"]);
+    sim.run(|_| supervisor()).unwrap();
+    drop(sim);
+    let outcome = Sim::new(Seed(1)).run(|_| supervisor());
+    assert!(outcome.findings[0].message.contains("expected"), "{:?}", outcome.findings);
     let outcome = Sim::new(Seed(1)).run(|_| async {
         // The code does not ask why the task has failed.
         let _ = task::spawn(async { panic!("unexpected") }).await;
