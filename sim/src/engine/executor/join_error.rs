@@ -16,8 +16,8 @@ use crate::outcome::FindingKind;
 
 /// The error for a task that did not finish: it was aborted, its node crashed, or it panicked.
 ///
-/// In a world a panic ends the run with a finding, unless other code waits for the task and then asks for the panic with
-/// [`is_panic`](JoinError::is_panic), as supervisors do.
+/// In a world a panic ends the run with a finding, unless it is [supervised](crate::Sim::supervised_panics) and other code
+/// waits for the task and then asks for the panic with [`is_panic`](JoinError::is_panic).
 #[derive(Clone, thiserror::Error)]
 #[error("the task was {}", if .0.is_panic() { "ended by a panic" } else { "cancelled" })]
 pub struct JoinError(Cause);
@@ -50,7 +50,7 @@ impl JoinError {
         !self.0.is_panic()
     }
 
-    /// Returns whether the task panicked. In a world the panic is then not a finding: the caller handles it.
+    /// Returns whether the task panicked. In a world the panic then counts as caught.
     pub fn is_panic(&self) -> bool {
         if let Cause::Panic(panic) = &self.0 {
             panic.is_settled.store(true, Ordering::Relaxed);
