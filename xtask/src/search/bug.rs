@@ -28,8 +28,9 @@ pub(super) enum Protocol {
 /// The faults of a bug's story.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Faults {
-    /// All that the servers tolerate.
+    /// An explicit list of every kind of fault that the correct server survives.
     Listed,
+    /// The kinds that a story gets if it lists none.
     Default,
 }
 

@@ -89,7 +89,8 @@ fn captures() -> Vec<Capture> {
     all
 }
 
-/// `keys.txt` has each key. Users commit their hashes, so they must not change.
+/// `keys.txt` lists the expected key of each captured failure. A failure's id is the hash of its key, and users commit ids
+/// in their lists of known failures, so a key must never change.
 #[test]
 fn each_bug_has_the_listed_keys_whatever_its_values_and_lines() {
     let expected = fs::read_to_string(format!("{FOLDER}/keys.txt")).unwrap();

@@ -214,7 +214,8 @@ struct FaultCandidates<'a> {
 }
 
 impl FaultCandidates<'_> {
-    /// Returns the default kinds, and those that its nodes have declared.
+    /// Returns the kinds of faults for a story file that lists none: those that a durable server must survive, and those
+    /// that the file has set up, such as upgrades.
     fn default_kinds(&self, file: &File) -> Vec<Kind> {
         use Kind::{Commands, Failovers, Links, Membership, Upgrades};
         let mut kinds = [&DURABLE_KINDS[..], &[Commands, Membership, Failovers, Upgrades]].concat();

@@ -85,7 +85,7 @@ pub(super) struct File {
     /// The programs that use and check the servers.
     #[serde(default)]
     pub(super) client: Vec<Group>,
-    /// The faults to inject. Without this table, they are the default ones.
+    /// The faults to inject. A story without this table gets the default faults.
     #[serde(default)]
     pub(super) faults: Faults,
     /// The conditions that every seed gets instead of drawing them, such as `cancellation = "off"`.

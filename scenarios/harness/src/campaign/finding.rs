@@ -73,7 +73,7 @@ pub(crate) struct Attachments {
     pub(crate) inputs: Option<String>,
     #[serde(default, skip_serializing_if = "Reproduction::is_unmeasured")]
     pub(crate) reproduction: Reproduction,
-    /// The [`REVISION`] of the simulation. Findings before format 10 name none.
+    /// The [`REVISION`] under which `reproduction` was measured. It is `None` in files older than format 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) revision: Option<u32>,
     /// The environment variables of the run, if all its code is in the test program.

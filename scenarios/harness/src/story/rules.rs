@@ -42,9 +42,10 @@ impl Story {
 
     /// Declares that the story manages its own nodes, so that the run ends as soon as its function returns.
     ///
-    /// By default, clients then have a minute to finish and servers to recover. A story with this setting awaits what it
-    /// needs itself, for example with [`Stage::clients_finish`](crate::Stage::clients_finish), and may leave a client
-    /// blocked on purpose. Panics and exits still fail the run.
+    /// Without this setting, the run continues for up to a minute after the function returns, and fails unless the clients
+    /// finish and the servers recover. With it, neither is checked, so the story may leave a client blocked on purpose.
+    /// To wait for the clients, call [`Stage::clients_finish`](crate::Stage::clients_finish). Panics and exits still fail
+    /// the run.
     pub fn ends_at_return(mut self) -> Story {
         self.rules.ends_at_return = true;
         self

@@ -1,4 +1,4 @@
-//! Converts a [`RunResult`] to and from JSON. Files of all formats have these keys, though early ones lack some.
+//! Converts a [`RunResult`] to and from JSON. One reader serves every file format: later formats only add keys.
 //!
 //! The fields are copied one to one, except for the failures. Up to format 5 a run had only one violation, stored as
 //! `fall` and `identities`. These keys are still written, and `failures` only if they do not say everything.

@@ -15,7 +15,7 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
     paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
 }
 
-/// Returns the samples that are JSON objects with this key.
+/// Returns the sample files that have this top-level JSON key, which tells their kind: only findings have `expected`.
 fn samples_with(key: &str) -> Vec<(PathBuf, Value)> {
     let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let files =

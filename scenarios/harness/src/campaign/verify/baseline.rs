@@ -1,7 +1,8 @@
 //! Finds out how often a finding's failure occurred before the change that may have fixed it.
 //!
-//! That rate must come from the simulator that makes the runs now. Under another one the same bug may be rarer, or never
-//! show, and an upgrade of Stormglass alone would pass for a fix.
+//! This failure rate decides how many runs must pass to confirm a fix, so it must be measured with the current simulator.
+//! For example, if a bug failed every second run in an older version, but fails one in a thousand now, a few dozen
+//! passing runs would wrongly confirm a fix.
 
 use std::path::Path;
 

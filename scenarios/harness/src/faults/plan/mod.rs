@@ -57,7 +57,8 @@ impl PlanInputs<'_> {
         if self.checks_progress { 60 } else { usual }
     }
 
-    /// Adapts the rates that a planner has drawn to the network's condition, and to disk errors that stop a server.
+    /// Adjusts the fault rates that a planner has drawn: a seed with a lossy network gets lossy links, and disk errors are
+    /// limited so that they do not keep every server down.
     fn adapt_rates(&self, rates: &mut FaultRates) {
         if self.is_lossy {
             rates.link = Some(lossy_link());

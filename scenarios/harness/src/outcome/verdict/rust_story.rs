@@ -118,7 +118,8 @@ impl NodeRecord {
         self.state == ProgramState::Running && self.has_listened && !has_reopened && !self.is_damaged
     }
 
-    /// Returns a warning if a program without a role still runs at the end, and so may not have reached its assertions.
+    /// Returns a warning if a program still runs at the end, and is known neither as a client nor as a server. Such a
+    /// program need not finish, but it may not have reached its assertions.
     fn warning_of_unfinished(&self) -> Option<String> {
         let is_unfinished = self.state == ProgramState::Running
             && self.process.expectation == Expectation::Unknown

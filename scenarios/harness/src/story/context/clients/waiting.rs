@@ -131,8 +131,8 @@ impl ClientTracker {
         sleep(POLL_INTERVAL * polls as u32 - slept).await;
     }
 
-    /// Returns whether a wait may skip the polls that cannot end it. Each poll is an event that a schedule may reorder,
-    /// so an exhaustive search keeps them all.
+    /// Returns whether a wait may sleep through the polls at which nothing can have changed. Under the schedule
+    /// `Asynchronous` it may not: each poll is an event there, and skipping one would hide some orders of events.
     fn skips_polls(&self) -> bool {
         self.setup.random.get().schedule != Schedule::Asynchronous
     }
