@@ -28,9 +28,12 @@ fn samples_with(key: &str) -> Vec<(PathBuf, Value)> {
 fn lost(stored: &Value, written: &Value, path: &str) -> Vec<String> {
     let total =
         |counts: &Value| counts.as_object().map(|it| it.values().flat_map(Value::as_u64).sum::<u64>());
+    let is_removed_schedule = ["guided", "pct1", "pct2", "pct3", "pctcp1", "pctcp2", "starve", "walk"]
+        .iter()
+        .any(|name| stored == name);
     match stored {
         // The runs of a removed schedule count for the nearest one.
-        _ if path.ends_with(".schedules") && total(stored) == total(written) => Vec::new(),
+        Value::Object(_) if path.ends_with(".schedules") && total(stored) == total(written) => Vec::new(),
         Value::Object(keys) => keys
             .iter()
             .flat_map(|(key, value)| lost(value, &written[key], &format!("{path}.{key}")))
@@ -42,7 +45,7 @@ fn lost(stored: &Value, written: &Value, path: &str) -> Vec<String> {
                 .collect()
         }
         // The name of a removed schedule becomes that of the nearest one.
-        _ if stored == written || path.ends_with(".schedule") && written.is_string() => Vec::new(),
+        _ if stored == written || is_removed_schedule && written.is_string() => Vec::new(),
         _ => vec![format!("{path} = {stored}")],
     }
 }
