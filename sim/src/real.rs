@@ -17,6 +17,16 @@ pub fn block_on<F: Future>(main: F) -> io::Result<F::Output> {
     Ok(output.expect("the main function has returned"))
 }
 
+/// Makes all [`rpc`](crate::net::rpc) servers of this process refuse callers that do not know `token`, and sends it with
+/// all calls. Call this before the first connection. The token is not encrypted, and has no effect in a world.
+///
+/// # Panics
+/// If the process has another token already.
+pub fn require_token(token: &str) {
+    let own = crate::net::rpc::OWN_TOKEN.get_or_init(|| token.to_owned());
+    assert!(own == token, "this process has another token already");
+}
+
 /// The non-generic body of [`block_on`], so that tokio's runtime is compiled once.
 fn run(main: Pin<&mut dyn Future<Output = ()>>) -> io::Result<()> {
     assert!(

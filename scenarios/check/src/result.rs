@@ -278,14 +278,14 @@ impl FileResult {
         };
         let file = match self.file.starts_with(':') || self.file.contains(char::is_control) {
             true => format!("{:?}", self.file),
-            false => safe(&self.file),
+            false => printable(&self.file),
         };
         let details = Vec::from_iter(
             [&self.remark]
                 .into_iter()
                 .chain(&self.stored_subject)
                 .filter(|it| !it.is_empty())
-                .map(|it| safe(it)),
+                .map(|it| printable(it)),
         )
         .join(", ");
         let width = file.chars().count()
@@ -301,7 +301,9 @@ impl FileResult {
         let sentence = self.sentence.clone().map(|sentence| sentence + &advice);
         let mut lines = Vec::from_iter((!self.is_announced).then_some(headline));
         lines.extend(sentence.iter().chain(&self.lost_writes).map(|text| indented(text)));
-        lines.extend(self.drawing.iter().flat_map(|it| it.lines()).map(|line| format!("  {}", safe(line))));
+        lines.extend(
+            self.drawing.iter().flat_map(|it| it.lines()).map(|line| format!("  {}", printable(line))),
+        );
         lines.extend(self.all_remarks().iter().map(|text| indented(text)));
         lines.join("\n")
     }
@@ -309,7 +311,7 @@ impl FileResult {
     /// Returns why the file is unreadable, and what might help.
     pub(super) fn error_text(&self) -> String {
         // Escape line breaks, so that text quoted from the file cannot pose as a line of output.
-        let error = safe(&self.sentence.as_deref().unwrap_or_default().replace('\n', "\\n"));
+        let error = printable(&self.sentence.as_deref().unwrap_or_default().replace('\n', "\\n"));
         // The blanks make room for the name of the program.
         let error = indented(&format!("{:10}{error}", "")).trim_start().to_owned();
         self.remarks.iter().fold(error, |text, remark| text + "\n" + &indented(remark))
@@ -318,19 +320,9 @@ impl FileResult {
 
 /// Indents a text, and wraps its long lines.
 fn indented(text: &str) -> String {
-    // GitHub runs a line that begins with `::`, also after blanks.
-    let escape = |it: &str| {
-        if it.trim_start().starts_with("::") { it.replacen(':', "\\u{3a}", 1) } else { it.to_owned() }
-    };
-    // A parenthesis such as "(line 3)" stays with what it describes. A safe text has no control character.
-    let text = wrapped(&safe(text).replace(" (", "\u{1}("), 2).replace('\u{1}', " ");
-    Vec::from_iter(text.lines().map(escape)).join("\n")
-}
-
-/// Escapes what could steer a terminal or a CI service: GitHub and Azure run `##[command]` anywhere in a
-/// line.
-pub(super) fn safe(text: &str) -> String {
-    printable(text).replace("##[", "#\\u{23}[")
+    // A parenthesis such as "(line 3)" stays with what it describes. A printable text has no control character.
+    let text = wrapped(&printable(text).replace(" (", "\u{1}("), 2).replace('\u{1}', " ");
+    text.trim_end_matches('\n').to_owned()
 }
 
 /// Returns a number of things with its unit: "1 operation", "7 transactions, 2 of unknown outcome".

@@ -10,7 +10,7 @@ use stormglass_checker::format::events::Log;
 use stormglass_checker::workloads::Workload;
 
 use super::print_note;
-use super::result::safe;
+use stormglass_harness::internal::printable;
 
 /// The files of a run that have its events, the most complete first.
 const HISTORIES: [&str; 4] = ["history.edn", "history.json", "history.txt", LOG];
@@ -59,7 +59,9 @@ pub(super) fn histories(argument: &str, wanted: Option<Workload>) -> Vec<History
                 runs.retain(|run| run.test.workload.is_none() || run.test.workload == wanted);
             }
             if let skipped @ 1.. = files.len() - runs.len() {
-                print_note(safe(&format!("{argument}: runs of other workloads were skipped: {skipped}")));
+                print_note(printable(&format!(
+                    "{argument}: runs of other workloads were skipped: {skipped}"
+                )));
             }
             return runs;
         }
@@ -74,7 +76,9 @@ fn find(folder: &Path, files: &mut Vec<PathBuf>) -> Result<(), String> {
     if history.is_some() || folder.join("test.jepsen").is_file() {
         match history.filter(|file| !file.ends_with(LOG) || may_have_events(file)) {
             Some(file) => files.push(file),
-            None => print_note(safe(&format!("{:?}: skipped, for the run has no history", folder.display()))),
+            None => {
+                print_note(printable(&format!("{:?}: skipped, for the run has no history", folder.display())))
+            }
         }
         return Ok(());
     }

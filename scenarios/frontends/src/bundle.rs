@@ -10,7 +10,7 @@ use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 use stormglass_harness::Finding;
-use stormglass_harness::internal::recording::{FOLDER, Manifest, is_hash};
+use stormglass_harness::internal::recording::{FOLDER, Manifest, is_hash, keep_quiet};
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, FileKind, InputArgs, Limits, RunArgs, command_line,
     describe_finding, is_bundle, is_stdout, manifest_of, os, output_file, output_or, print_line, printable,
@@ -53,6 +53,7 @@ impl Bundle {
             self.run.inputs.get_or_insert(InputArgs::Recorded);
         }
         let subject = self.run.subject(stories)?;
+        keep_quiet();
         let story = &subject.request.story;
         if !subject.profile(stories).is_loaded_from_file() {
             return Err(CommandError::usage(format!(
@@ -79,6 +80,7 @@ fn manifest(finding: &Path) -> io::Result<Manifest> {
 /// Returns the paths that the archive has.
 fn members(manifest: &Manifest) -> BTreeSet<String> {
     let hashes = manifest.contents().map(|content| content.hash).chain([manifest.hash.as_str()]);
+    let hashes = hashes.chain(manifest.private_list.as_deref());
     hashes.map(|hash| format!("{FOLDER}/{hash}")).chain([FINDING.to_owned()]).collect()
 }
 
@@ -106,8 +108,11 @@ fn pack(finding: &Path, output: &Path) -> io::Result<()> {
     // Only the owner can read a temporary file.
     let file = tempfile::NamedTempFile::new_in(folder)?;
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::fast()));
-    for name in members(&manifest(finding)?) {
-        let (content, mut header) = (File::open(finding.with_file_name(&name))?, tar::Header::new_ustar());
+    let manifest = manifest(finding)?;
+    for name in members(&manifest) {
+        let path =
+            name.split_once('/').map_or_else(|| finding.to_owned(), |(_, hash)| manifest.path_of(hash));
+        let (content, mut header) = (File::open(path)?, tar::Header::new_ustar());
         header.set_size(content.metadata()?.len());
         header.set_mode(PRIVATE);
         archive.append_data(&mut header, name, content)?;
@@ -162,17 +167,20 @@ fn extract(bundle: &Path, folder: &Path) -> io::Result<BTreeSet<String>> {
     }
 }
 
-/// Prints all that a bundle reveals.
+/// Lists all that a bundle reveals, without the values that may be secret.
 fn list(bundle: &Path, finding: &Path) -> CommandResult {
     let manifest = manifest(finding)?;
     let print = |line: String| print_line(&printable(&line).replace('\n', "\\n"));
     let mut others = BTreeSet::from_iter(manifest.answers.keys().map(|query| &query.name));
     for (query, answer) in &manifest.answers {
-        let name = &query.name;
+        let (name, is_private) =
+            (&query.name, manifest.withheld.as_ref().is_some_and(|all| all.contains(query)));
         print(match (query.kind, answer) {
+            (_, Answer::Stored { size, .. }) if is_private => format!("private   {name} ({size} bytes)"),
+            (Kind::Secret, _) => format!("private   {name}"),
             (_, Answer::Stored { size, .. }) => format!("file      {name} ({size} bytes)"),
             (_, Answer::Names(names)) => format!("listing   {name} ({} names)", names.len()),
-            (Kind::Variable, Answer::Text(value)) => format!("variable  {name}={value}"),
+            (Kind::Variable, Answer::Text(_)) => format!("variable  {name}"),
             (Kind::Value, Answer::Text(value)) => format!("value     {name}: {value}"),
             _ => continue,
         })?;

@@ -19,6 +19,7 @@ mod maelstrom;
 mod output;
 mod stack;
 mod story_file;
+mod variables;
 mod workload_list;
 mod workloads;
 

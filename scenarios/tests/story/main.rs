@@ -25,6 +25,7 @@ mod reconnection;
 mod recovery;
 mod reports;
 mod sabotage;
+mod secrets;
 mod seeds;
 mod sharing;
 mod stalls;

@@ -31,8 +31,8 @@ const MAX_KEPT: usize = 16 << 20;
 #[derive(Clone, Default)]
 pub struct Recording {
     pub answers: BTreeMap<Query, Answer>,
-    /// The folder with the contents, each named by its hash.
-    pub folder: PathBuf,
+    /// The files with the contents, by their hashes.
+    pub files: BTreeMap<String, PathBuf>,
 }
 
 struct State {
@@ -94,6 +94,11 @@ pub fn kept(query: &Query) -> Option<Vec<u8>> {
 /// Returns the paths of the files whose contents are cached in memory and available from [`kept`].
 pub fn kept_paths() -> Vec<PathBuf> {
     with_state(|state| state.kept.keys().map(Query::path).collect()).unwrap_or_default()
+}
+
+/// Returns the hashes of the contents that are available from [`kept`].
+pub fn kept_hashes() -> Vec<u64> {
+    with_state(|state| state.kept.values().flat_map(|bytes| hash(&bytes[..])).collect()).unwrap_or_default()
 }
 
 /// Returns whether the journal of host inputs is incomplete because a process failed to write to
@@ -167,7 +172,7 @@ pub fn open(path: impl AsRef<Path>) -> io::Result<File> {
     let query = query(Kind::Content, path.as_ref())?;
     match recorded(&query) {
         Some(Answer::Stored { hash, .. }) => {
-            let stored = with_state(|state| Some(state.recording.as_ref()?.folder.join(hash)));
+            let stored = with_state(|state| state.recording.as_ref()?.files.get(&hash).cloned());
             File::open(stored.flatten().unwrap_or_default())
         }
         Some(other) => Err(other.into_error()),
@@ -192,18 +197,63 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// A host file that was read in order to put it on a node's disk.
+#[derive(Clone, Debug)]
+pub struct Preloaded {
+    query: Query,
+    version: Metadata,
+}
+
+impl Preloaded {
+    /// Reads a file, which is recorded only after [`note_opened`](Self::note_opened). A recording thus lacks the files
+    /// that no run has opened. Zeros stand in for those that the host lacks too.
+    pub fn read(path: &Path) -> io::Result<(Preloaded, Vec<u8>)> {
+        let (version, content) = (metadata(path)?, query(Kind::Content, path)?);
+        let was_unopened = recorded(&content).is_none() && recorded(&query(Kind::Metadata, path)?).is_some();
+        let bytes = match without_journal(|| read(path)) {
+            Ok(bytes) if bytes.len() as u64 == version.size => bytes,
+            _ if was_unopened => vec![0; usize::try_from(version.size).map_err(io::Error::other)?],
+            other => other?,
+        };
+        Ok((Preloaded { query: content, version }, bytes))
+    }
+
+    /// Records that a run depends on the file's content.
+    pub fn note_opened(&self) {
+        if recorded(&self.query).is_none() {
+            note(&self.query, &Answer::Metadata(self.version));
+        }
+    }
+}
+
 /// Returns an environment variable.
 pub fn var(name: &str) -> Option<OsString> {
     answer(&Query { kind: Kind::Variable, name: name.to_owned() }).into_text().ok().map(|it| from_text(&it))
 }
 
+const WORKING_DIRECTORY: &str = "working directory";
+
+/// Returns what [`current_dir`] has returned in a recorded run.
+pub fn working_directory(answers: &BTreeMap<Query, Answer>) -> Option<PathBuf> {
+    let answer = answers.get(&Query { kind: Kind::Value, name: WORKING_DIRECTORY.to_owned() })?;
+    Some(from_text(&answer.clone().into_text().ok()?).into())
+}
+
 pub fn current_dir() -> io::Result<PathBuf> {
-    Ok(from_text(&remember("working directory", || std::env::current_dir().map(to_text))?).into())
+    Ok(from_text(&remember(WORKING_DIRECTORY, || std::env::current_dir().map(to_text))?).into())
 }
 
 /// Returns the recorded value of this name, or else computes and records it.
 pub fn remember(name: &str, compute: impl FnOnce() -> io::Result<String>) -> io::Result<String> {
-    let query = Query { kind: Kind::Value, name: name.to_owned() };
+    remember_as(Query { kind: Kind::Value, name: name.to_owned() }, compute)
+}
+
+/// Does the same as [`remember`] for a value that must not be stored with a finding.
+pub fn remember_secret(name: &str, compute: impl FnOnce() -> io::Result<String>) -> io::Result<String> {
+    remember_as(Query { kind: Kind::Secret, name: name.to_owned() }, compute)
+}
+
+fn remember_as(query: Query, compute: impl FnOnce() -> io::Result<String>) -> io::Result<String> {
     match recorded(&query) {
         Some(answer) => answer.into_text(),
         None => compute().inspect(|value| note(&query, &Answer::Text(value.clone()))),

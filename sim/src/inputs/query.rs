@@ -35,6 +35,8 @@ pub enum Kind {
     Variable,
     /// What [`remember`](super::remember) has computed.
     Value,
+    /// What [`remember_secret`](super::remember_secret) has computed.
+    Secret,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -111,7 +113,7 @@ impl Query {
             Kind::Variable => {
                 Ok(std::env::var_os(path).map(to_text).map_or(Answer::Errno(ENOENT), Answer::Text))
             }
-            Kind::Value => Ok(Answer::Errno(ENOENT)),
+            Kind::Value | Kind::Secret => Ok(Answer::Errno(ENOENT)),
         };
         answer.unwrap_or_else(|error| Answer::of_error(&error))
     }

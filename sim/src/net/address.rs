@@ -3,6 +3,9 @@
 //! Node number *n* of a world has the address `10.x.y.z`, whose last three bytes are *n* + 1, unless it was
 //! created with another. Its name resolves to this address. Each node also has the loopback addresses, which
 //! only it reaches: 127.0.0.0/8 and `::1`. `localhost` is 127.0.0.1.
+//!
+//! A port without a host, such as `":7000"`, is the safe default of a server that runs both ways. In a world it
+//! stands for every address of the node, and on a real machine for 127.0.0.1 alone.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -16,7 +19,8 @@ use crate::model::network::Host;
 pub enum Target {
     /// An address.
     Address(SocketAddr),
-    /// A host's name (a node's, in a world) and a port.
+    /// A host's name (a node's, in a world) and a port. Without a name it is every address of the node in a world, and
+    /// loopback outside.
     Name(String, u16),
     /// Text that is neither. Using it is an error whose message contains the text.
     Malformed(String),
@@ -60,7 +64,7 @@ impl From<&str> for Target {
             return Target::Address(address);
         }
         match text.rsplit_once(':').map(|(host, port)| (host, port.parse())) {
-            Some((host, Ok(port))) if !host.is_empty() => Target::Name(host.to_owned(), port),
+            Some((host, Ok(port))) => Target::Name(host.to_owned(), port),
             _ => Target::Malformed(text.to_owned()),
         }
     }
@@ -103,6 +107,7 @@ impl Target {
         match self {
             Target::Address(address) => Ok(*address),
             Target::Malformed(text) => Err(malformed(text)),
+            Target::Name(host, port) if host.is_empty() => Ok((Ipv4Addr::LOCALHOST, *port).into()),
             Target::Name(host, port) => {
                 let mut found = tokio::net::lookup_host((host.as_str(), *port)).await?;
                 found.next().ok_or_else(|| unknown_host(host))
@@ -146,6 +151,7 @@ impl WorldState {
         match target {
             Target::Address(address) => Ok(*address),
             Target::Malformed(text) => Err(malformed(text)),
+            Target::Name(host, port) if host.is_empty() => Ok((Ipv4Addr::UNSPECIFIED, *port).into()),
             Target::Name(host, port) if host == "localhost" => Ok((Ipv4Addr::LOCALHOST, *port).into()),
             Target::Name(host, port) => {
                 let node = self.names.get(host.as_str()).ok_or_else(|| self.unknown_node(host))?;
@@ -238,6 +244,13 @@ impl WorldState {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_port_without_a_host_is_public_only_in_a_world() {
+        let bind = || async { crate::net::TcpListener::bind(":0").await.unwrap().local_addr().unwrap().ip() };
+        assert!(crate::real::block_on(bind()).unwrap().is_loopback());
+        assert!(crate::Sim::new(crate::Seed(1)).run(move |_| bind()).unwrap().is_unspecified());
+    }
 
     #[test]
     fn the_shortcut_accepts_the_same_addresses_as_std() {

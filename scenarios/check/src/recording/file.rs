@@ -8,13 +8,15 @@ use stormglass_checker::workloads::{self, Operation};
 use stormglass_harness::internal::history::{
     CheckContext, Decision, HistoryNote, Producer, Recorder, check, line,
 };
-use stormglass_harness::internal::{CommandError, CommandResult, HISTORY_HEADER, print_json, print_line};
+use stormglass_harness::internal::{
+    CommandError, CommandResult, HISTORY_HEADER, print_json, print_line, printable,
+};
 
 use super::note::{FORMAT, HEADER, PREFIX};
 use super::verdict::UNFINISHED;
 use super::{End, Recording, Round};
 use crate::failed_write::CommentedFailure;
-use crate::result::{count, safe};
+use crate::result::count;
 use crate::source::open_argument;
 use crate::workloads::kind;
 use crate::{CheckError, CheckSpec, CheckTable, FileResult, Outcome, Source, Test, Verdict};
@@ -104,7 +106,7 @@ impl CheckSpec {
         let result =
             Opened::of(file, false).and_then(|opened| self.check_file(file, opened, &Test::default()));
         let result =
-            self.with_workload(result.map_err(|error| CommandError::usage(safe(&error.in_file(file))))?);
+            self.with_workload(result.map_err(|error| CommandError::usage(printable(&error.in_file(file))))?);
         if json {
             print_json(&[&result])?;
         } else {

@@ -81,6 +81,7 @@ impl Confirm {
             None => {
                 let path = folder.path().join("finding.json");
                 let finding = subject.confirmed(self.limits)?;
+                stormglass_harness::internal::recording::keep_quiet();
                 std::fs::write(&path, finding.text_with_inputs(stories, &path)?)?;
                 (path, finding)
             }

@@ -81,7 +81,7 @@ fn find_subcommand(arguments: &[String]) -> Option<usize> {
 }
 
 /// Returns whether `name` is one of the environment variables that cargo sets for every test.
-pub(super) fn is_of_cargo(name: &str) -> bool {
+fn is_of_cargo(name: &str) -> bool {
     OF_CARGO.iter().any(|start| format!("{name}=").starts_with(start))
 }
 
@@ -112,7 +112,7 @@ pub(super) fn expand(mut typed: Command) -> io::Result<Vec<Command>> {
             if let Some(home) = env::home_dir().filter(|home| home.join(".m2").is_dir()) {
                 typed.readable.push(home.join(".m2"));
                 let value = format!("-Duser.home={}", home.display());
-                typed.environment.insert(0, Variable { name: "MAVEN_OPTS".into(), value });
+                typed.environment.insert(0, Variable { name: "MAVEN_OPTS".into(), value, is_given: false });
             }
         }
         // This command is the hook of `go test -exec`.
@@ -193,7 +193,7 @@ fn record(
     // although none has run yet.
     let built = tool.stdin(Stdio::null()).stderr(Stdio::inherit()).output()?;
     if !built.status.success() {
-        io::stderr().write_all(&built.stdout)?;
+        io::stderr().write_all(&stormglass_harness::internal::ci_log::inert_in_ci(&built.stdout))?;
         return Err(io::Error::other(format!("the tests were not built ({})", built.status)));
     }
     let calls = fs::read_dir(calls)?.map(|call| recorded(typed, manifest, &call?.path()));
@@ -231,7 +231,10 @@ fn recorded(typed: &Command, manifest: &str, call: &Path) -> io::Result<Command>
         let mut variables = read("environment")?;
         variables.retain(|variable| is_set_for_test(variable));
         variables.sort();
-        command.environment.splice(..0, variables.iter().flat_map(|it| super::variable(it)));
+        let of_cargo = variables.iter().flat_map(|it| super::variable(it));
+        command
+            .environment
+            .splice(..0, of_cargo.map(|it| Variable { is_given: !is_of_cargo(&it.name), ..it }));
         // The binaries that integration tests start are in the folder above `deps`.
         command.readable.extend(command.program.ancestors().nth(2).map(Path::to_owned));
     }
@@ -240,12 +243,10 @@ fn recorded(typed: &Command, manifest: &str, call: &Path) -> io::Result<Command>
 
 /// Copies a temporary program into the user's cache. Its path is part of each run, and findings need it later.
 fn preserve(program: &Path, command: &Command) -> io::Result<PathBuf> {
-    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let cache =
-        cache.or_else(|| Some(env::home_dir()?.join(".cache"))).ok_or(io::Error::other("HOME is not set"))?;
     let package = hash_text(command.folder.as_os_str().as_encoded_bytes());
-    let path =
-        cache.join("stormglass/tests").join(package).join(command.program.file_name().unwrap_or_default());
+    let path = stormglass_harness::internal::cache::folder("tests")?
+        .join(package)
+        .join(command.program.file_name().unwrap_or_default());
     let content = fs::read(program)?;
     if fs::read(&path).ok().as_ref() != Some(&content) {
         write_atomically(&path, &content)?;

@@ -18,9 +18,9 @@ use owo_colors::OwoColorize;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, ReportOptions, RunRequest, RunResult,
-    Workers, command_line, date, duration, duration_or_zero, failure_details, failure_headline, input_file,
-    output_file, parse_first_seed, parse_seed, print_line, print_note, printable, remark_lines, shell_word,
-    span, write_output, write_private,
+    Workers, cache, command_line, date, duration, duration_or_zero, failure_details, failure_headline,
+    input_file, output_file, parse_first_seed, parse_seed, print_line, print_note, printable, remark_lines,
+    shell_word, span, write_output,
 };
 use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
@@ -28,6 +28,7 @@ use stormglass_sim::process::{Program, check_tracing};
 use self::build_tools::Builder;
 use self::keep::KeptOutputs;
 use self::story::{Command, Variable};
+use crate::variables::assignment;
 
 const MAX_STALL: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -58,8 +59,8 @@ pub(crate) struct Exec {
     #[arg(long, value_name = "N", value_parser = parse_seed, conflicts_with_all = ["seeds", "cpu", "from", "json"])]
     #[arg(conflicts_with_all = ReportOptions::FILES)]
     seed: Option<u64>,
-    /// Set an environment variable; the program inherits none
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable, help_heading = MACHINE)]
+    /// Set an environment variable, or pass on yours of that name; the program inherits none
+    #[arg(long, value_name = "NAME[=VALUE]", value_parser = variable, help_heading = MACHINE)]
     env: Vec<Variable>,
     /// Let the program read a path outside the current and the system folders
     #[arg(long, value_name = "PATH", help_heading = MACHINE)]
@@ -112,9 +113,8 @@ pub(crate) struct Exec {
 }
 
 fn variable(text: &str) -> Result<Variable, String> {
-    let (name, value) =
-        text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("write NAME=VALUE")?;
-    Ok(Variable { name: name.into(), value: value.into() })
+    let (name, value) = assignment(text)?;
+    Ok(Variable { name, value, is_given: true })
 }
 
 impl Command {
@@ -269,11 +269,11 @@ impl Exec {
         self.command_with(command, &format!("--seed {seed}"))
     }
 
-    /// Returns a command line with `options`, and with those that determine a run. Saves the standard input for it.
+    /// Returns a command line with `options`, and with those that determine a run. It names variables without their
+    /// values, and takes the standard input from the private cache.
     fn command_with(&self, command: &Command, options: &str) -> String {
         let mut words = vec![format!("exec {options}")];
-        let assignment = |it: &Variable| shell_word(&format!("{}={}", it.name, it.value));
-        words.extend(self.env.iter().map(|it| format!("--env={}", assignment(it))));
+        words.extend(self.env.iter().map(|it| format!("--env={}", shell_word(&it.name))));
         words.extend(self.readable.iter().map(|path| format!("--readable={}", shell_word(path))));
         words.extend(self.deadline.map(|time| format!("--deadline={}s", time.as_secs_f64())));
         words.extend((self.processors != PROCESSORS).then(|| format!("--processors={}", self.processors)));
@@ -290,8 +290,8 @@ impl Exec {
         words.extend(self.keep.iter().map(|path| option("keep", path)));
         words.extend((self.out.as_os_str() != OUT).then(|| option("findings", &self.out)));
         if let Some(input) = command.input_bytes() {
-            let path = self.out.join(command.name() + ".stdin");
-            words.push(option("stdin", &write_private(&path, &input).map_or("-".into(), |()| path)));
+            let kept = cache::keep_private(&input).map(|name| cache::private_path(&name));
+            words.push(option("stdin", &kept.unwrap_or_else(|_| "-".into())));
         }
         words.push("--".to_owned());
         words.extend(self.command.iter().map(|word| shell_word(word)));

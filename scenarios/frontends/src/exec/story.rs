@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_harness::internal::verdict::{
     COMMAND_CLAIM, Expectation, Hang, MissingEvidence, Process, ProcessEnd, ProcessKind, ProcessLog,
 };
-use stormglass_harness::internal::{EXEC, RunRequest, RunResult, StoryKind, seed_of, span};
+use stormglass_harness::internal::{EXEC, RunRequest, RunResult, StoryKind, secrets, seed_of, span};
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::Config;
 use stormglass_sim::process::Program;
@@ -69,6 +69,9 @@ pub(crate) struct Command {
 pub(super) struct Variable {
     pub(super) name: String,
     pub(super) value: String,
+    /// Whether the value is the user's, and so may be secret.
+    #[serde(default)]
+    pub(super) is_given: bool,
 }
 
 /// Returns the length of the longest stall of a failed run, if that is long.
@@ -86,6 +89,8 @@ fn time_of_day(seed: u64) -> Duration {
 
 impl Command {
     pub(crate) fn story(&self, name: &'static str, request: &RunRequest) -> Story {
+        secrets::add_public(&format!("{name} {} {}", self.program.display(), self.arguments.join(" ")));
+        self.environment.iter().filter(|it| it.is_given).for_each(|it| secrets::add(&it.name, &it.value));
         let (command, shows_output, seed) = (self.clone(), request.shows_logs, request.seed);
         Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
             .named(name)

@@ -27,8 +27,8 @@ pub(crate) struct Settings {
     /// Arguments of the program
     #[arg(value_name = "ARGS")]
     pub(super) args: Vec<String>,
-    /// Set an environment variable of the program, besides PATH and a few others that it inherits
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable, hide_short_help = true)]
+    /// Set an environment variable of the program, or pass on yours of that name; it inherits PATH and a few others
+    #[arg(long, value_name = "NAME[=VALUE]", value_parser = variable, hide_short_help = true)]
     pub(super) env: Vec<String>,
     /// A file or folder that the program may read, besides those around it, the current folder and PATH
     #[arg(long, value_name = "PATH", hide_short_help = true)]
@@ -209,6 +209,5 @@ fn level(text: &str) -> Result<String, String> {
 }
 
 fn variable(text: &str) -> Result<String, String> {
-    let is_valid = text.split_once('=').is_some_and(|(name, _)| !name.is_empty());
-    is_valid.then(|| text.to_owned()).ok_or_else(|| "expected NAME=VALUE".to_owned())
+    crate::variables::assignment(text).map(|(name, value)| format!("{name}={value}"))
 }

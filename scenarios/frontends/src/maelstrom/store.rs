@@ -4,11 +4,13 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::{os, write_below, write_private};
+use stormglass_harness::internal::{cache, os, recording, secrets, write_below, write_private};
 
 use super::settings::Settings;
+use crate::variables::assignment;
 
-const FORMAT: u64 = 1;
+/// In format 1, the file has the values of all variables.
+const FORMAT: u64 = 2;
 const TEST: &str = "test.json";
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -17,6 +19,23 @@ pub(super) struct Test {
     /// The seed whose run leaves its files.
     pub(super) seed: u64,
     pub(super) settings: Settings,
+    /// The name under which the private cache has the variables of `--env`. The file has only their names.
+    private: Option<String>,
+}
+
+impl Test {
+    /// Gives each variable that has only a name its value, from the cache or else from this process.
+    fn add_values(&mut self) -> Result<(), String> {
+        let list = self.private.as_deref().filter(|name| recording::is_hash(name)).map(cache::private_path);
+        let kept = list.and_then(|path| serde_json::from_slice::<Vec<String>>(&fs::read(path).ok()?).ok());
+        let mut kept = kept.into_iter().flatten();
+        for variable in self.settings.env.iter_mut().filter(|it| !it.contains('=')) {
+            let (name, value) = assignment(&kept.next().unwrap_or_else(|| variable.clone()))?;
+            secrets::add(&name, &value);
+            *variable = format!("{name}={value}");
+        }
+        Ok(())
+    }
 }
 
 #[derive(Clone)]
@@ -45,9 +64,19 @@ impl Store {
                 Err(error) => return Err(error),
             }
         };
-        let store = Store { folder: root.join(&name), test: Test { format: FORMAT, seed, settings } };
-        // The file is private because the settings include environment variables, which may be secret.
-        write_private(&store.folder.join(TEST), &serde_json::to_vec_pretty(&store.test)?)?;
+        let store =
+            Store { folder: root.join(&name), test: Test { format: FORMAT, seed, settings, private: None } };
+        let mut shared = store.test.clone();
+        let inherited = Vec::from_iter(super::surroundings::inherited());
+        let mut given = Vec::new();
+        for variable in shared.settings.env.iter_mut().filter(|it| !inherited.contains(it)) {
+            given.push(variable.clone());
+            variable.truncate(variable.find('=').unwrap_or(variable.len()));
+        }
+        if !given.is_empty() {
+            shared.private = Some(cache::keep_private(&serde_json::to_vec(&given)?)?);
+        }
+        write_private(&store.folder.join(TEST), &serde_json::to_vec_pretty(&shared)?)?;
         link(&name, &root.join("latest"));
         link(Path::new(&number.to_string()), &root.join(workload).join("latest"));
         Ok(store)
@@ -58,13 +87,14 @@ impl Store {
         let failed = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
         let bytes = fs::read(&path).map_err(|error| failed(&error))?;
         let test: serde_json::Value = serde_json::from_slice(&bytes).map_err(|error| failed(&error))?;
-        if test["format"] != FORMAT {
+        if !test["format"].as_u64().is_some_and(|format| (1..=FORMAT).contains(&format)) {
             return Err(failed(&format!(
-                "its format is {}, and this version reads {FORMAT}",
+                "its format is {}, and this version reads 1 to {FORMAT}",
                 test["format"]
             )));
         }
         let mut test: Test = serde_json::from_value(test).map_err(|error| failed(&error))?;
+        test.add_values().map_err(|error| failed(&error))?;
         test.settings = test.settings.resolved().map_err(|error| failed(&error))?;
         Ok(Store { folder: folder.to_owned(), test })
     }

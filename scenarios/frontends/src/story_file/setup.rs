@@ -76,6 +76,10 @@ impl Setup {
             return Err(format!("{name:?}: the path of a story cannot have control characters"));
         }
         let text = inputs::read(name).map_err(|error| format!("{name}: {error}"))?;
+        stormglass_harness::internal::secrets::add_public(&format!(
+            "{name}\n{}",
+            String::from_utf8_lossy(&text)
+        ));
         let path = inputs::canonicalize(name).map_err(|error| format!("{name}: {error}"))?;
         let folder = path.parent().unwrap_or(Path::new("/"));
         let first = Setup::with_sizes(name, &text, folder, &Sizes::new())?;

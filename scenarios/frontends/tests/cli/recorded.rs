@@ -15,6 +15,8 @@ use crate::shell::{call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("recorded::a_changed_machine_changes_no_replay", a_changed_machine_changes_no_replay),
+    ("recorded::the_finding_of_another_failure_is_kept", the_finding_of_another_failure_is_kept),
+    ("recorded::a_trace_that_cannot_be_saved_hides_nothing", a_trace_that_cannot_be_saved_hides_nothing),
     ("recorded::a_fix_is_tried", a_fix_is_tried),
     ("recorded::contents_are_stored_once_and_verified", contents_are_stored_once_and_verified),
     ("recorded::branches_record_what_they_read", branches_record_what_they_read),
@@ -145,4 +147,29 @@ fn exec_and_debug_need_no_program() {
         Ok(_) => _ = call(folder, &format!("debug {finding}")).code(1).stdout("/recorded/").stdout("kill ("),
         Err(why) => println!("SKIPPED: {why}"),
     }
+}
+
+fn the_finding_of_another_failure_is_kept() {
+    let Some(folder) = story("[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']", "") else { return };
+    let errors = ["the index is damaged", "the journal is missing"];
+    for error in [errors[0], errors[1], errors[1]] {
+        fs::write(folder.path().join("c.sh"), format!("echo 'fatal: {error}' >&2; exit 1")).unwrap();
+        let out = call(folder.path(), FUZZ).code(1).out;
+        let saved = out.split_whitespace().find(|word| word.starts_with("findings/")).unwrap();
+        assert!(fs::read_to_string(folder.path().join(saved)).unwrap().contains(error), "{out}");
+        call(folder.path(), "shrink s.toml:1 --schedule random --budget 1").code(1);
+    }
+    let names = fs::read_dir(folder.path().join("findings")).unwrap().map(|entry| entry.unwrap().path());
+    let texts = Vec::from_iter(
+        names.filter(|it| it.extension() == Some("json".as_ref())).flat_map(fs::read_to_string),
+    );
+    assert_eq!(errors.map(|error| texts.iter().filter(|text| text.contains(error)).count()), [2, 2]);
+}
+
+fn a_trace_that_cannot_be_saved_hides_nothing() {
+    let Some(folder) = found() else { return };
+    // Even root cannot write a file in place of a folder.
+    fs::create_dir(folder.path().join(FINDING).with_extension("trace.jsonl")).unwrap();
+    call(folder.path(), &format!("replay {FINDING} --json")).code(1).stderr("the trace is not saved");
+    call(folder.path(), &format!("replay {FINDING}")).code(1).stdout("was reproduced");
 }

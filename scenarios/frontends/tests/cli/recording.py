@@ -6,13 +6,17 @@ store, fault = Path(sys.argv[1]), sys.argv[2]
 Path("arguments").write_text(" ".join(sys.argv[3:]))
 
 
+def row(key: int) -> Path:
+    return store / str({"ignores-keys": 0, "ten-rows": key % 10}.get(fault, key))
+
+
 def read(key: int) -> list[int]:
-    path = store / str(0 if fault == "ignores-keys" else key)
+    path = row(key)
     return [int(word) for word in path.read_text().split()] if path.exists() and fault != "forgets" else []
 
 
 def write(key: int, value: int) -> int:
-    with (store / str(0 if fault == "ignores-keys" else key)).open("a") as file:
+    with row(key).open("a") as file:
         print(value, file=file)
     return value
 
@@ -32,6 +36,9 @@ for count, line in enumerate(sys.stdin):
         Path("lost").touch()
         for path in store.glob("*002"):
             path.write_text("")
+    if fault == "shared" and count == 40:
+        for path in store.iterdir():
+            path.write_text("987654321\n")
     if fault == "down" or fault == "no-final" and "final" in op or fault == "read-only" and "value" in op:
         answer = {"type": "fail", "error": "unavailable"}
     else:

@@ -13,6 +13,7 @@ use crate::shell::{AS_COMMAND, call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("recording::keys_are_fresh", || with_python(keys_are_fresh)),
+    ("recording::foreign_data_ends_it", || with_python(foreign_data_ends_it)),
     ("recording::a_pass_needs_evidence", || with_python(a_pass_needs_evidence)),
     ("recording::targets_are_explicit", || with_python(targets_are_explicit)),
     ("recording::a_killed_recording_is_valid", || with_python(a_killed_recording_is_valid)),
@@ -83,6 +84,21 @@ fn keys_are_fresh() {
         assert_eq!(read(&folder, "store/0"), "7\n");
     }
     call(cluster("workload = 'bank'", "none").path(), RECORD).code(64).stderr("could change existing data");
+}
+
+fn foreign_data_ends_it() {
+    for check in [KV, LISTS, "workload = 'txn-rw-register'"] {
+        let folder = cluster(check, "ten-rows");
+        fs::remove_file(folder.path().join("store/0")).unwrap();
+        let rows = Vec::from_iter((1..10).map(|row| format!("store/{row}")));
+        rows.iter().for_each(|row| fs::write(folder.path().join(row), "7\n").unwrap());
+        call(folder.path(), RECORD).code(64).stderr("a fresh key has data already");
+        assert!(rows.iter().all(|row| read(&folder, row) == "7\n"), "{check}");
+    }
+    let another_writer = cluster(KV, "shared");
+    call(another_writer.path(), &RECORD.replace("2s", "20s"))
+        .code(1)
+        .stdout("a value that no client has written");
 }
 
 fn a_pass_needs_evidence() {

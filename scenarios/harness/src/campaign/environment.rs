@@ -1,4 +1,6 @@
 //! Remembers the environment variables of a failed Rust test, to explain why the same program later passes.
+//!
+//! Findings are committed, so the list stays in the user's private cache.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -6,12 +8,9 @@ use std::ffi::OsString;
 use serde::{Deserialize, Serialize};
 use stormglass_checker::CollectByInsert;
 
+use crate::run::inputs::is_hash;
 use crate::support::inputs::hash_text;
-use crate::support::printable;
-
-/// The number of hexadecimal digits that are kept of a value's hash. Findings are committed and shared, so they must be too
-/// few to reveal a secret.
-const DIGITS: usize = 3;
+use crate::support::{cache, printable};
 
 /// The variables that shells, test runners and Stormglass change from one start to the next.
 const VOLATILE: [&str; 4] = ["_", "OLDPWD", "PWD", "SHLVL"];
@@ -20,7 +19,7 @@ const VOLATILE_PREFIXES: [&str; 4] = ["CARGO_", "NEXTEST", "__NEXTEST", "STORMGL
 /// The maximum number of variables that a message names.
 const MAX_NAMED: usize = 20;
 
-/// A short hash of each variable's value, by name.
+/// A hash of each variable's value, by name.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct EnvironmentHashes(BTreeMap<String, String>);
 
@@ -30,12 +29,22 @@ impl EnvironmentHashes {
         Self::of(std::env::vars_os().map(|(name, value)| (text(name), text(value))))
     }
 
+    /// Stores the list, and returns its name in the cache. Without a cache, a finding merely lacks this explanation.
+    pub(crate) fn keep(&self) -> Option<String> {
+        cache::keep_private(&serde_json::to_vec(self).ok()?).ok()
+    }
+
+    /// Returns the list with this name, if it was kept on this machine.
+    pub(crate) fn kept(name: &str) -> Option<Self> {
+        let path = is_hash(name).then(|| cache::private_path(name))?;
+        serde_json::from_slice(&std::fs::read(path).ok()?).ok()
+    }
+
     fn of(variables: impl Iterator<Item = (String, String)>) -> Self {
         let is_volatile = |name: &str| {
             VOLATILE.contains(&name) || VOLATILE_PREFIXES.iter().any(|start| name.starts_with(start))
         };
-        let hashed =
-            |(name, value): (String, String)| (name, format!("{:.DIGITS$}", hash_text(value.as_bytes())));
+        let hashed = |(name, value): (String, String)| (name, hash_text(value.as_bytes()));
         Self(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect_by_insert())
     }
 
@@ -74,6 +83,6 @@ mod tests {
             "GONE is no longer set, MODE has another value, NEW is set now"
         );
         assert_eq!(then.differences(&then), None);
-        assert!(then.0.values().all(|hash| hash.len() == DIGITS), "{then:?}");
+        assert!(!format!("{then:?}").contains("secret"), "{then:?}");
     }
 }

@@ -1,6 +1,6 @@
 //! Reads and writes findings, the files from which a failure replays, and compares a replay with its finding.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use serde::de::DeserializeOwned;
@@ -15,7 +15,7 @@ use super::{Reproduction, RunRequest, build};
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Tolerance, is_default};
 use crate::run::Catalog;
 use crate::run::inputs::{self, InputStore, Manifest};
-use crate::support::inputs::Hashes;
+use crate::support::inputs::{Hashes, PRIVATE};
 use crate::support::{LIKELY_CAUSE, print_note};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
@@ -76,9 +76,9 @@ pub(crate) struct Attachments {
     /// The [`REVISION`] under which `reproduction` was measured. It is `None` in files older than format 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) revision: Option<u32>,
-    /// The environment variables of the run, if all its code is in the test program.
+    /// The name under which the private cache has the run's environment, if all its code is in the test program.
     #[serde(skip_serializing_if = "Option::is_none")]
-    environment: Option<EnvironmentHashes>,
+    environment_id: Option<String>,
 }
 
 impl Attachments {
@@ -108,6 +108,11 @@ impl SavedRun {
             summary: None,
             expected: Some(outcome),
         }
+    }
+
+    /// Returns the path under which the finding is saved in `folder`.
+    pub(crate) fn path_in(&self, folder: &Path) -> PathBuf {
+        free_path(folder.join(self.file_name()), &self.expected.as_ref().map(ids_of).unwrap_or_default())
     }
 
     /// Returns the usual name of the finding's file.
@@ -173,7 +178,7 @@ impl SavedRun {
         {
             return None;
         }
-        let environment = Attachments::read(path).environment;
+        let environment = Attachments::read(path).environment_id.and_then(|id| EnvironmentHashes::kept(&id));
         let cause = match environment.and_then(|saved| saved.differences(&EnvironmentHashes::current())) {
             Some(differences) => format!("these environment variables differ: {differences}"),
             None => format!(
@@ -217,10 +222,11 @@ impl SavedRun {
         self.text(Some(Attachments { reproduction, ..Attachments::default() }))
     }
 
-    /// Returns the content of the file. If there are attachments, the environment variables may be added to them.
+    /// Returns the content of the file. If there are attachments, the environment may be kept too.
     pub(crate) fn text(&self, mut attachments: Option<Attachments>) -> io::Result<Vec<u8>> {
         if let Some(attachments) = &mut attachments {
-            attachments.environment = self.is_of_this_program().then(EnvironmentHashes::current);
+            attachments.environment_id =
+                self.is_of_this_program().then(|| EnvironmentHashes::current().keep()).flatten();
         }
         let revision = self.is_of_this_build().then_some(REVISION);
         let attachments = Attachments { revision, ..attachments.unwrap_or_default() };
@@ -242,7 +248,7 @@ impl SavedRun {
         path: &Path,
         reproduction: Reproduction,
     ) -> io::Result<Vec<u8>> {
-        let programs = stories.hashes(&self.story).cloned();
+        let mut programs = stories.hashes(&self.story).cloned();
         let is_stream =
             path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|file| !file.is_file());
         let mut inputs = None;
@@ -251,6 +257,11 @@ impl SavedRun {
                 Ok(manifest_hash) => inputs = Some(manifest_hash),
                 // The finding matters more than its inputs.
                 Err(error) => print_note(format!("{}: its inputs are not recorded: {error}", path.display())),
+            }
+        }
+        for hash in programs.iter_mut().flat_map(Hashes::values_mut) {
+            if inputs::is_withheld(hash) {
+                PRIVATE.clone_into(hash);
             }
         }
         self.text(Some(Attachments { programs, inputs, reproduction, ..Attachments::default() }))
@@ -265,7 +276,8 @@ impl SavedRun {
 /// Returns the manifest of a finding, if this host can replay its recording.
 pub(crate) fn replayable_manifest(finding: &Path) -> Option<Manifest> {
     let manifest = manifest_of(finding).ok()??;
-    (manifest.check_architecture().is_ok() && manifest.verify().is_ok()).then_some(manifest)
+    (manifest.lacking.is_empty() && manifest.check_architecture().is_ok() && manifest.verify().is_ok())
+        .then_some(manifest)
 }
 
 /// Reads the manifest of a finding; `None` if it names none, or the store lacks it.
@@ -283,6 +295,28 @@ pub(crate) fn file_name(request: &RunRequest, overrides: &Overrides, until_ns: O
         name.push_str(&format!("-{:08x}", fnv1a(&text)));
     }
     name + ".json"
+}
+
+/// Returns the ids of a run's failures.
+pub(crate) fn ids_of(outcome: &RunResult) -> Vec<String> {
+    outcome.failures.iter().map(|failure| failure.identity.id()).collect()
+}
+
+/// Returns the path for a finding with the failures `ids`. That is `usual`, unless this would replace the finding of
+/// another failure: then the first id becomes part of the name.
+pub(crate) fn free_path(usual: PathBuf, ids: &[String]) -> PathBuf {
+    let is_covered =
+        |old: SavedRun| old.failures().iter().all(|failure| ids.contains(&failure.identity.id()));
+    let is_free = |path: &PathBuf| !path.is_file() || SavedRun::load(path).is_ok_and(is_covered);
+    let name = usual.file_name().unwrap_or_default().to_string_lossy();
+    let endings = [".min.json", ".other.json", ".json"];
+    let (stem, ending) =
+        endings.iter().find_map(|it| Some((name.strip_suffix(it)?, *it))).unwrap_or((&name, ""));
+    let id = ids.first().map_or("", String::as_str);
+    // Two runs may share their first failure, and differ in another.
+    let numbers = std::iter::once(String::new()).chain((2..).map(|number: u64| format!("-{number}")));
+    let others = numbers.map(|number| usual.with_file_name(format!("{stem}-{id}{number}{ending}")));
+    std::iter::once(usual.clone()).chain(others).find(is_free).unwrap_or(usual.clone())
 }
 
 /// Reads the file of a finding, and checks its format.

@@ -55,7 +55,9 @@ pub use budget::TimeBudget;
 use corpus::Corpus;
 pub(crate) use corpus::{SEARCH_TIME, continue_past_known, story_near, unused_streams};
 pub use finding::manifest_of;
-pub(crate) use finding::{Attachments, SavedRun, file_name, read_finding, replayable_manifest};
+pub(crate) use finding::{
+    Attachments, SavedRun, file_name, free_path, ids_of, read_finding, replayable_manifest,
+};
 pub(crate) use first_run::FirstRun;
 pub(crate) use job_array::shard_of_environment;
 pub use limits::{Limits, Workers, cores};

@@ -20,6 +20,8 @@ use super::program;
 use crate::outcome::{RunResult, Verdict};
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
+use crate::support::ci_log::{inert, inert_in_ci};
+use crate::support::secrets;
 use crate::support::{Stopwatch, interrupt, print_wrapped_note};
 
 /// A worker holds the request in progress and the next one, so that it never waits for the parent.
@@ -245,8 +247,11 @@ impl Pool {
         if self.shows_output {
             // The stream may be closed.
             _ = match event {
-                WorkerEvent::Stdout(..) if self.keeps_streams => writeln!(io::stdout(), "{text}"),
-                _ => writeln!(io::stderr(), "{text}"),
+                _ if !self.keeps_streams => writeln!(io::stderr(), "{}", inert(&secrets::mask(text))),
+                WorkerEvent::Stdout(..) => {
+                    io::stdout().write_all(&inert_in_ci(format!("{text}\n").as_bytes()))
+                }
+                _ => io::stderr().write_all(&inert_in_ci(format!("{text}\n").as_bytes())),
             };
         }
     }

@@ -3,7 +3,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::blocks::SeedBlocks;
 use super::tally::rehearsal::{self, RehearsalSummary};
@@ -192,16 +192,17 @@ impl Campaign {
     ) -> Result<(), CommandError> {
         let known = outcome.failures.iter().filter(|failure| outcome.rules.knows(failure)).count();
         let has_unknown = known < outcome.failures.len();
+        let path = (!outcome.failures.is_empty())
+            .then(|| SavedRun::new(outcome.clone(), request.overrides.clone()).path_in(&self.folder));
         // A replay by seed alone may stop at the known failure and miss the others, so refer to the finding.
         if known > 0 && outcome.failures.len() > 1 {
-            let name = RunRequest::of(&outcome).name() + ".json";
-            outcome.file = Some(self.folder.join(name).display().to_string());
+            outcome.file = path.as_ref().map(|path| path.display().to_string());
         }
         let Some(tally) = self.state.tallies.iter_mut().find(|tally| tally.story == outcome.story) else {
             let text = format!("a worker ran `{}`, which was not asked for", outcome.story);
             return Err(CommandError::Internal(text));
         };
-        let update = tally.count(&outcome);
+        let update = tally.count_saved(&outcome, path.as_deref().and_then(Path::file_name));
         let mut saved = Ok(());
         if update.needs_file {
             saved = self.save_finding(&SavedRun::new(outcome.clone(), request.overrides.clone())).map(drop);
@@ -219,7 +220,7 @@ impl Campaign {
     }
 
     fn save_finding(&self, finding: &SavedRun) -> Result<PathBuf, CommandError> {
-        let path = self.folder.join(finding.file_name());
+        let path = finding.path_in(&self.folder);
         let failed = |error| cannot_write(&self.folder, &error);
         let text = finding.text_with_inputs(&self.stories, &path).map_err(failed)?;
         write_atomically(&path, &text).map_err(failed)?;

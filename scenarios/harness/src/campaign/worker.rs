@@ -23,6 +23,7 @@ use crate::run::passes::RehearsalCache;
 use crate::run::{Catalog, ExecutionMode, ForkMode, RunAttempt, RunRequest, mode};
 use crate::story::{Story, ThreadPolicy};
 use crate::support::os::{self, cpu_time};
+use crate::support::secrets;
 use crate::support::{CommandError, Stopwatch};
 
 /// The interval at which the CPU time of the run in progress is checked.
@@ -183,7 +184,7 @@ fn answer_requests(
         drop(snapshots);
         let text = serde_json::to_string(&(seconds, answer))
             .unwrap_or_else(|error| format!("{{\"unwritable\":\"{error}\"}}"));
-        if send(&text).is_err() {
+        if send(&secrets::mask_json(text)).is_err() {
             std::process::exit(0);
         }
     }
@@ -271,11 +272,16 @@ fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttem
         return cannot_write("the reached mutants are written", path, &error);
     }
     if let (Some(path), Some(bytes)) = (&request.trace, ran.trace)
-        && let Err(error) = std::fs::write(path, bytes)
+        && let Err(error) = std::fs::write(path, masked(bytes))
     {
         return cannot_write("the trace is written", path, &error);
     }
     send_costs(request, ran.attempt)
+}
+
+fn masked(trace: Vec<u8>) -> Vec<u8> {
+    String::from_utf8(trace)
+        .map_or_else(|error| error.into_bytes(), |text| secrets::mask_json(text).into_bytes())
 }
 
 /// Sends the CPU time of each executable to the parent, if the run may use a boot snapshot.

@@ -23,7 +23,7 @@ impl<'a> DebugFiles<'a> {
     /// Copies the files to a new folder within `parent`. Returns `None` if gdb can use the host's own files.
     pub(super) fn provide(source: &'a InputSource, parent: &Path) -> io::Result<Option<DebugFiles<'a>>> {
         let InputSource { recording: Some(manifest), changes, .. } = source else { return Ok(None) };
-        let is_elf = |hash| begins_with(&manifest.store.path(hash), b"\x7fELF");
+        let is_elf = |hash| begins_with(&manifest.path_of(hash), b"\x7fELF");
         let files: Vec<_> = manifest.contents().filter(|file| is_elf(file.hash)).collect();
         let differs_on_host =
             |path: PathBuf| changes.edited.contains(&path) || changes.missing.contains(&path);
@@ -33,7 +33,7 @@ impl<'a> DebugFiles<'a> {
         let folder = std::path::absolute(parent.join("recorded"))?;
         fs::create_dir(&folder)?;
         for file in &files {
-            fs::copy(manifest.store.path(file.hash), folder.join(file.hash))?;
+            fs::copy(manifest.path_of(file.hash), folder.join(file.hash))?;
         }
         // If a base name is taken already, linking fails, which is ignored.
         let add_name = |new: PathBuf, existing: &str| {

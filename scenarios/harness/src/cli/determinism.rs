@@ -200,8 +200,9 @@ impl DeterminismCommand {
         request: &RunRequest,
         label: &str,
     ) -> CommandResult<(PathBuf, TracedRun)> {
+        let path = self.findings.join(format!("{}.{label}.trace.jsonl", request.name()));
         let path =
-            std::path::absolute(self.findings.join(format!("{}.{label}.trace.jsonl", request.name())))?;
+            std::path::absolute(super::output::output_or(None, path, crate::support::FileKind::Trace)?)?;
         let request = RunRequest { trace: Some(path.clone()), ..request.clone() };
         // Remove any trace that an earlier invocation has left, so that it is not mistaken for this run's.
         _ = std::fs::remove_file(&path);

@@ -99,7 +99,7 @@ impl ExploreCommand {
         took: Duration,
     ) -> CommandResult {
         let save = |finding: &SavedRun| {
-            let path = self.findings.join(finding.file_name());
+            let path = finding.path_in(&self.findings);
             write_atomically(&path, &finding.text(None)?).map(|()| path)
         };
         let file = found.as_ref().map(save).transpose().map_err(|error| {

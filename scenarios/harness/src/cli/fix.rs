@@ -108,7 +108,7 @@ impl FixSearch {
         let can_wait = new_finding.profile().is_loaded_from_file();
         let measuring_time = clock.left(time).map(|left| if can_wait { Duration::ZERO } else { left / 10 });
         let new_rate = measure(new_finding, pool, UNLIMITED_RUNS, measuring_time)?;
-        let path = Path::new("findings").join(new_finding.file_name());
+        let path = new_finding.path_in(Path::new("findings"));
         let text = new_finding.text_with_inputs_and_rate(stories, &path, new_rate);
         // Failing to save the finding must not hide the result of the search.
         let saved = text.and_then(|text| write_atomically(&path, &text));

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 
 use crate::campaign::write_atomically;
+use crate::support::ci_log::inert_in_ci;
 use crate::support::claims::{FileRole, claim, is_claimed_output, refuse_link, resolve};
 use crate::support::{CommandError, CommandResult, FileKind, printable, reserve_stdout};
 
@@ -78,9 +79,12 @@ pub(super) fn descriptor(path: &Path) -> Option<u32> {
 /// Writes an output file, replacing a regular file atomically. Follows a symbolic link, or writes
 /// to a pipe or device, only if the user gave that path.
 pub fn write_output(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    // A packet capture has lengths that must stay right.
+    let for_log =
+        || if FileKind::of(bytes) == Some(FileKind::Pcap) { bytes.into() } else { inert_in_ci(bytes) };
     match descriptor(path) {
-        Some(1) => io::stdout().write_all(bytes).and_then(|()| io::stdout().flush()),
-        Some(2) => io::stderr().write_all(bytes),
+        Some(1) => io::stdout().write_all(&for_log()).and_then(|()| io::stdout().flush()),
+        Some(2) => io::stderr().write_all(&for_log()),
         Some(_) => File::options().append(true).open(path)?.write_all(bytes),
         None if !is_claimed_output(path) => write_atomically(path, bytes),
         None if path.metadata().is_ok_and(|found| !found.is_file()) => fs::write(path, bytes),

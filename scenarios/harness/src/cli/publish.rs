@@ -145,10 +145,13 @@ impl ReportOptions {
         if self.verbose {
             text.extend(overview.result.stories.iter().filter_map(serial_tasks_note));
         }
-        if std::env::var_os("GITHUB_ACTIONS").is_some() {
-            text += &report::annotations(overview).join("\n");
-        }
         results.push(print_line(&text).map_err(CommandError::from));
+        if std::env::var_os("GITHUB_ACTIONS").is_some() {
+            let print = |annotation: String| {
+                crate::support::print_ci_commands(&annotation).map_err(CommandError::from)
+            };
+            results.extend(report::annotations(overview).into_iter().map(print));
+        }
         results.push(before_ending());
         results.push(print_line(&overview.ending()).map_err(CommandError::from));
         results.into_iter().collect()

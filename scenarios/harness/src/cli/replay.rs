@@ -11,7 +11,9 @@ use super::html::{FaultFreeRun, page_of, write_page};
 use super::output::{is_stdout, output_file, output_or};
 use super::run_text::{self, Verbosity, describe};
 use super::second_run::repeats;
-use super::single_run::{OutcomeAndTrace, run_with_logs, run_with_trace, trace_to_file};
+use super::single_run::{
+    OutcomeAndTrace, replace_trace, run_with_logs, run_with_plain_trace, run_with_trace,
+};
 use super::subject::{InputSource, RunArgs, SelectedRun};
 use crate::campaign::{Limits, RunRequest, SavedRun, Workers, has_same_simulator, unused_streams};
 use crate::outcome::{RunResult, StoryKind, Verdict};
@@ -20,8 +22,7 @@ use crate::run::Catalog;
 use crate::run::inputs::changes::files_read_from_host;
 use crate::support::exit::INTERNAL;
 use crate::support::{
-    CommandError, CommandResult, FileKind, LIKELY_CAUSE, WIDTH, from_bytes, print_json, print_line,
-    print_note, printable,
+    CommandResult, FileKind, LIKELY_CAUSE, WIDTH, from_bytes, print_json, print_line, print_note, printable,
 };
 
 #[derive(Args)]
@@ -69,12 +70,20 @@ impl ReplayCommand {
         selected.request.traces_packets = self.pcap.is_some();
         let SelectedRun { request, file, source } = &selected;
         let limits = self.workers.limits();
-        let trace_path = self.prepare_trace_path(&selected)?;
+        let trace_path =
+            output_or(self.trace.clone(), selected.default_output("trace.jsonl"), FileKind::Trace)?;
         let shrink_summary = selected.shrink_summary();
         let fault_free = FaultFreeRun::new(request, limits, self.html.as_deref())?;
-        let (outcome, trace) =
-            self.make_run(fault_free.logged_request(), selected.finding(), stories, &trace_path)?;
+        let (outcome, trace) = self.make_run(fault_free.logged_request(), selected.finding(), stories)?;
         let (outcome, trace) = (&outcome, trace.as_deref());
+        let is_trace_saved = match replace_trace(&trace_path, trace) {
+            // The finding may lie in a read-only folder, such as a mounted artifact.
+            Err(error) if self.trace.is_none() => {
+                print_note(format!("the trace is not saved, so choose a file with --trace: {error}"));
+                false
+            }
+            saved => saved.map(|()| true)?,
+        };
         if let Some(path) = &self.pcap {
             super::pcap::write(path, trace)?;
         }
@@ -108,9 +117,15 @@ impl ReplayCommand {
                 print_line("  the failure of the finding was reproduced")?;
             }
             if let Some(manifest) = &source.recording {
-                print_line(&format!("  inputs:  as recorded, {} files", manifest.contents().count()))?;
+                let except = if manifest.lacking.is_empty() { "" } else { ", except for the private ones" };
+                print_line(&format!(
+                    "  inputs:  as recorded, {} files{except}",
+                    manifest.contents().count()
+                ))?;
             }
-            print_line(&trace_line(outcome, &trace_path))?;
+            if is_trace_saved {
+                print_line(&trace_line(outcome, &trace_path))?;
+            }
             if let Some(line) = excerpt.debug_line(&run_arguments) {
                 print_line(&line)?;
             }
@@ -139,37 +154,26 @@ impl ReplayCommand {
         Ok(verification.verdict(outcome).exit_code())
     }
 
-    /// Chooses the file for the trace, and creates its folder.
-    fn prepare_trace_path(&self, selected: &SelectedRun) -> CommandResult<PathBuf> {
-        let path = output_or(self.trace.clone(), selected.default_output("trace.jsonl"), FileKind::Trace)?;
-        if let Some(folder) = path.parent() {
-            std::fs::create_dir_all(folder)
-                .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))?;
-        }
-        Ok(path)
-    }
-
-    /// Runs the request and writes its trace. Returns the trace too if another output needs it.
+    /// Runs the request, and returns its outcome and its trace.
     fn make_run(
         &self,
         mut request: RunRequest,
         finding: Option<&SavedRun>,
         stories: &Catalog,
-        trace_path: &Path,
     ) -> OutcomeAndTrace {
         let story_kind = stories.profile(&request.story);
         let limits = self.workers.limits();
         let is_shrunk = finding.is_some_and(|finding| finding.summary.is_some());
         let prints_excerpt = is_shrunk || (story_kind == StoryKind::StoryFile && !self.json);
         if !(self.logs || self.html.is_some() || self.pcap.is_some() || prints_excerpt) {
-            return Ok((trace_to_file(request, limits, trace_path)?, None));
+            return run_with_plain_trace(request, limits);
         }
         // Take the value that the report follows from the finding, which saves a second traced run.
         request.follows = finding.and_then(|finding| finding.expected.as_ref()?.disputed_value.clone());
         if self.logs {
-            return run_with_logs(request, story_kind, self.verbosity.verbose, limits, Some(trace_path));
+            return run_with_logs(request, story_kind, self.verbosity.verbose, limits, None);
         }
-        run_with_trace(request, limits, Some(trace_path))
+        run_with_trace(request, limits, None)
     }
 }
 
@@ -216,6 +220,13 @@ impl ReplayedFinding<'_> {
         let Some(mut difference) = self.difference(!source.has_other_inputs) else {
             return Ok(outcome.verdict.exit_code());
         };
+        if source.recording.as_ref().is_some_and(|manifest| !manifest.lacking.is_empty()) {
+            if finding.is_repeated_by(outcome) {
+                return Ok(outcome.verdict.exit_code());
+            }
+            print_note("undecided: without its private inputs, the run does not have the finding's failure");
+            return Ok(Verdict::Undecided.exit_code());
+        }
         if let Some(removed) = self.removed_schedule() {
             print_note(format!(
                 "{}: its run was made under the schedule `{removed}`, which this version does not have;\n    under `{}` the seed means \

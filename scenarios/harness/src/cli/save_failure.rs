@@ -8,7 +8,9 @@ use super::html::page_html;
 use super::run_text::excerpt_of_trace;
 use super::shrink::default_budget;
 use super::single_run::{repeat, repeat_with_trace};
-use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers, write_atomically};
+use crate::campaign::{
+    Reproduction, RunRequest, SavedRun, TimeBudget, Workers, free_path, ids_of, write_atomically,
+};
 use crate::diagnosis::shrink::{Minimality, ShrinkBudget, ShrinkResult, shrink};
 use crate::outcome::RunResult;
 use crate::report::html::HtmlReport;
@@ -52,7 +54,8 @@ pub fn save_failure(
             outcome = again;
         }
     }
-    let path = folder.join(format!("{name}-{}.json", request.seed));
+    let ids = ids_of(&outcome);
+    let path = free_path(folder.join(format!("{name}-{}.json", request.seed)), &ids);
     let finding = SavedRun::new(outcome, Overrides::default());
     let text = if is_repeatable {
         finding.text_with_inputs_and_rate(stories, &path, Reproduction::default())?
@@ -85,7 +88,10 @@ fn save_shrunk(
     let is_minimal = shrunk.minimal >= Minimality::Operations;
     let finding = SavedRun { summary: shrunk.summary(), ..shrunk.finding };
     let summary = finding.summary.as_deref();
-    let path = original.with_extension("min.json");
+    let path = free_path(
+        original.with_extension("min.json"),
+        &finding.expected.as_ref().map(ids_of).unwrap_or_default(),
+    );
     // The baseline is how often similar runs fail, which `replay` needs to verify a fix.
     write_atomically(&path, &finding.text_with_inputs_and_rate(stories, &path, shrunk.baseline)?)?;
 

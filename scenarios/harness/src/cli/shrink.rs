@@ -12,7 +12,7 @@ use super::progress::Progress;
 use super::run_text::{Verbosity, excerpt_of_trace};
 use super::single_run::{repeat, repeat_with_trace};
 use super::subject::{RunArgs, SelectedRun};
-use crate::campaign::{OnExt4, RunRequest, SavedRun, TimeBudget, Workers};
+use crate::campaign::{OnExt4, RunRequest, SavedRun, TimeBudget, Workers, free_path, ids_of};
 use crate::diagnosis::shrink::{
     ExhaustedBudget, Minimality, OtherFailure, ShrinkBudget, ShrinkResult, shrink_and_save,
 };
@@ -92,7 +92,8 @@ impl SavedOtherFailure {
     /// unfixed bug would make later campaigns fail.
     fn save(OtherFailure { finding, size }: &OtherFailure, stories: &Catalog) -> CommandResult<Self> {
         let file = Path::new("findings").join(finding.file_name()).with_extension("other.json");
-        let file = output_or(None, file, FileKind::Finding)?;
+        let ids = finding.expected.as_ref().map(ids_of).unwrap_or_default();
+        let file = output_or(None, free_path(file, &ids), FileKind::Finding)?;
         write(&file, &finding.text_with_inputs(stories, &file)?)?;
         Ok(SavedOtherFailure {
             file,
@@ -175,7 +176,7 @@ impl ShrinkCommand {
     /// Shrinks the run, saves the smallest one as a finding, and reports it as JSON or as text.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
-        let path = output_or(self.output.clone(), subject.default_output("min.json"), FileKind::Finding)?;
+        let path = self.output_path(&subject)?;
         let mut budget = default_budget(subject.profile(stories), self.workers);
         if self.sequence && stories.profile(&subject.request.story) != StoryKind::StoryFile {
             return Err(CommandError::usage("--sequence: only a story file can have a `sequence`"));
@@ -229,6 +230,19 @@ impl ShrinkCommand {
             print_line(&sequence_text(&outcome))?;
         }
         Ok(outcome.verdict.exit_code())
+    }
+
+    /// Returns the file for the result, which by default replaces no finding of another failure.
+    fn output_path(&self, subject: &SelectedRun) -> CommandResult<PathBuf> {
+        let mut default = subject.default_output("min.json");
+        if self.output.is_none() && SavedRun::load(&default).is_ok() {
+            let mut ids = self.ids_to_keep(subject)?;
+            if ids.is_empty() {
+                ids = ids_of(&repeat(subject.request.clone(), self.workers.limits())?);
+            }
+            default = free_path(default, &ids);
+        }
+        output_or(self.output.clone(), default, FileKind::Finding)
     }
 
     /// Returns the ids of the failures that shrinking must preserve: that of `--failure`, or else the finding's. Fails if

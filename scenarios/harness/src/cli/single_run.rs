@@ -7,7 +7,7 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 
-use super::output::{descriptor, is_stdout, write_output};
+use super::output::{is_stdout, write_output};
 use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, RunRequest};
 use crate::outcome::{RunResult, StoryKind};
@@ -48,24 +48,23 @@ pub(super) fn run_with_logs(
     let page = HtmlReport { trace: &trace, ..HtmlReport::of(&outcome) };
     for line in page.log(shows_messages).map_err(CommandError::Internal)? {
         // Stderr may be closed.
-        _ = writeln!(io::stderr(), "{line}");
+        _ = writeln!(io::stderr(), "{}", crate::support::ci_log::inert(&line));
     }
     Ok((outcome, Some(trace)))
 }
 
-/// Runs a request whose trace no report needs, and only writes that trace to `path`, for which `-` is stdout.
-pub(super) fn trace_to_file(request: RunRequest, limits: Limits, path: &Path) -> CommandResult<RunResult> {
-    if descriptor(path).is_none() {
-        return run_one(RunRequest { trace: Some(std::path::absolute(path)?), ..request }, limits);
-    }
-    // The worker cannot write to this process's descriptors, so pass the trace through a temporary file.
+/// Runs a request whose trace no report needs, and returns its outcome and that trace.
+pub(super) fn run_with_plain_trace(request: RunRequest, limits: Limits) -> OutcomeAndTrace {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("trace.jsonl");
     let outcome = run_one(RunRequest { trace: Some(file.clone()), ..request }, limits)?;
-    if let Some(trace) = if_written(&file, fs::read(&file))? {
-        write_output(path, &trace)?;
-    }
-    Ok(outcome)
+    Ok((outcome, if_written(&file, fs::read_to_string(&file))?))
+}
+
+/// Does the same, and only writes the trace to `path`, for which `-` is stdout.
+pub(super) fn trace_to_file(request: RunRequest, limits: Limits, path: &Path) -> CommandResult<RunResult> {
+    let (outcome, trace) = run_with_plain_trace(request, limits)?;
+    replace_trace(path, trace.as_deref()).map(|()| outcome)
 }
 
 /// Returns the content of a trace file, or `None` if the worker died before it wrote the file.
@@ -109,7 +108,7 @@ fn trace_for_report(
     Ok((outcome, trace))
 }
 
-fn replace_trace(path: &Path, trace: Option<&str>) -> CommandResult<()> {
+pub(super) fn replace_trace(path: &Path, trace: Option<&str>) -> CommandResult<()> {
     if let Some(trace) = trace {
         return write_output(path, trace.as_bytes()).map_err(|error| {
             if is_stdout(path) { error.into() } else { CommandError::of_file(path, error) }

@@ -220,6 +220,13 @@ impl RunArgs {
             && (wanted == Some(InputArgs::Recorded) || (wanted.is_none() && !tries_fix()))
         {
             manifest.verify().map_err(|error| self.unusable_recording(error))?;
+            if let Some(names) = listed(manifest.lacking.iter().map(|query| &query.name)) {
+                print_note(format!(
+                    "this machine lacks the finding's private inputs, and uses its own where it has them: {names};\n    \
+                     `bundle` packs them on the machine that saved the finding"
+                ));
+                source.has_other_inputs = true;
+            }
             if let Some(names) = changed_variables {
                 print_note(format!(
                     "using the recorded values of {names}; `--inputs current` uses those of your shell"

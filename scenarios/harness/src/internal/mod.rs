@@ -46,8 +46,8 @@ pub use crate::support::prefix::set_prefix;
 pub use crate::support::test_program::TestProgram;
 pub use crate::support::{
     CommandError, CommandResult, FileKind, HISTORY_HEADER, LogLevel, LogLine, Stopwatch, bytes,
-    bytes_or_zero, cut, date, duration, duration_or_zero, os, print_json, print_json_text, print_line,
-    print_note, printable, shell_word, span, wrapped,
+    bytes_or_zero, cache, ci_log, cut, date, duration, duration_or_zero, os, print_json, print_json_text,
+    print_line, print_note, printable, secrets, shell_word, span, wrapped,
 };
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 pub use crate::weather::conditions::{Condition as SeedCondition, Dimension};
@@ -101,7 +101,5 @@ pub mod coverage {
 /// The recorded inputs of findings.
 pub mod recording {
     pub use crate::run::inputs::changes::is_installed;
-    pub use crate::run::inputs::{
-        FOLDER, Manifest, end, is_hash, is_of_bundle, mark_variable, may_run_on_host,
-    };
+    pub use crate::run::inputs::{FOLDER, Manifest, end, is_hash, is_of_bundle, keep_quiet, may_run_on_host};
 }

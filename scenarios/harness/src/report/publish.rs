@@ -51,7 +51,8 @@ pub(crate) fn annotations(overview: &Overview<'_>) -> Vec<String> {
 
 /// Returns one workflow command, escaped as GitHub requires.
 fn annotation(kind: &str, title: &str, text: &str) -> String {
-    let escaped = |text: &str| printable(text).replace('%', "%25").replace('\n', "%0A");
+    let escaped =
+        |text: &str| crate::support::ci_log::inert(&printable(text)).replace('%', "%25").replace('\n', "%0A");
     let title = escaped(title).replace(':', "%3A").replace(',', "%2C");
     format!("::{kind} title={title}::{}", escaped(text))
 }

@@ -28,10 +28,10 @@ pub(crate) fn report_error(result: CommandResult) -> u8 {
         Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => (USAGE, text),
         Err(CommandError::Internal(text)) => (INTERNAL, text),
     };
-    let text = format!("stormglass: {text}");
+    let text = format!("stormglass: {}", super::secrets::mask(&text));
     // In a log, an error stays on one line, where scripts can search for it.
     let text = if io::stderr().is_terminal() { wrapped_error(&text) } else { text };
     // Stderr may be closed.
-    _ = writeln!(anstream::stderr().lock(), "{text}");
+    _ = writeln!(anstream::stderr().lock(), "{}", super::ci_log::inert(&text));
     code
 }

@@ -21,6 +21,7 @@ pub enum FileKind {
     Campaign,
     Mutants,
     Explanation,
+    /// A history of a real system. It cannot be repeated, so it replaces nothing.
     History,
     /// The result of some other command, which always begins with this text.
     Prefixed(&'static str),
@@ -34,13 +35,12 @@ pub(crate) const PCAP_HEADER: [u32; 6] = [0xa1b2_3c4d, 4 << 16 | 2, 0, 0, 1 << 1
 pub const HISTORY_HEADER: &str = "# stormglass history, format ";
 
 /// Identifies JSON outputs: a file has the first kind whose keys all occur in its first JSON object.
-const JSON_KEYS: [(FileKind, &[&str]); 6] = [
+const JSON_KEYS: [(FileKind, &[&str]); 5] = [
     (FileKind::Trace, &["at", "node", "event"]),
     (FileKind::Mutants, &["stormglass", "mutants"]),
     (FileKind::Campaign, &["stormglass", "stories", "verdict"]),
     (FileKind::Finding, &["stormglass", "story", "seed"]),
     (FileKind::Explanation, &["story", "curve"]),
-    (FileKind::History, &["client", "call"]),
 ];
 
 /// Identifies text outputs. Each entry has a kind, the prefix of its files, and a marker that must
@@ -116,7 +116,11 @@ impl FileKind {
             FileKind::Campaign => "a campaign result",
             FileKind::Mutants => "a result of `mutants`",
             FileKind::Explanation => "a result of `explain`",
-            FileKind::History => "a history",
+            FileKind::History => {
+                return io::Error::other(
+                    "the file exists, and is not replaced; remove it or choose another path",
+                );
+            }
             FileKind::Prefixed(_) => "an earlier result",
         };
         io::Error::other(format!(

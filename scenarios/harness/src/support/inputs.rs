@@ -13,6 +13,9 @@ pub type Hashes = BTreeMap<String, String>;
 /// The hash of a file that cannot be read.
 pub const UNREADABLE: &str = "unreadable";
 
+/// What a finding has in place of the hash of a private file, from which a short secret could be guessed.
+pub(crate) const PRIVATE: &str = "private";
+
 /// Returns a hash in hexadecimal digits.
 pub fn hash_text(content: impl Read) -> String {
     hash(content).map_or_else(|_| UNREADABLE.to_owned(), |hash| format!("{hash:016x}"))
@@ -21,8 +24,9 @@ pub fn hash_text(content: impl Read) -> String {
 /// Names what has changed, if anything has: `the program etcd, the file client.py`.
 pub(crate) fn changed_hashes(then: &Hashes, now: &Hashes, except: &[String]) -> Option<String> {
     let names: BTreeSet<&String> = then.keys().chain(now.keys()).collect();
-    let changed =
-        names.into_iter().filter(|name| then.get(*name) != now.get(*name) && !except.contains(name));
+    let is_compared =
+        |name: &&String| then.get(*name).is_none_or(|hash| hash != PRIVATE) && !except.contains(name);
+    let changed = names.into_iter().filter(is_compared).filter(|name| then.get(*name) != now.get(*name));
     let changed: Vec<String> = changed.map(|name| format!("the {}", printable(name))).collect();
     (!changed.is_empty()).then(|| changed.join(", "))
 }

@@ -1,5 +1,7 @@
 //! Small parts that all other modules may use: errors, the terminal, units, real time.
 
+pub mod cache;
+pub mod ci_log;
 pub(crate) mod claims;
 mod error;
 pub(crate) mod event_text;
@@ -15,6 +17,7 @@ pub mod os;
 pub(crate) mod prefix;
 pub(crate) mod quotes;
 mod rng;
+pub mod secrets;
 mod shell;
 mod streams;
 mod terminal;
@@ -39,7 +42,7 @@ pub(crate) use self::streams::{
     EPISODES, RandomStream, WORKLOAD_PHASES, is_kept_by_shrinker, planned_fault_stream,
 };
 pub use self::terminal::{cut, print_json, print_json_text, print_line, print_note, printable};
-pub(crate) use self::terminal::{print_wrapped_note, reserve_stdout};
+pub(crate) use self::terminal::{print_ci_commands, print_wrapped_note, reserve_stdout};
 pub use self::units::{bytes, bytes_or_zero, date, duration, duration_or_zero, span};
 pub(crate) use self::units::{counted, nanos, pace, plural, real_time};
 pub use self::wall::Stopwatch;

@@ -6,6 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 
+use super::ci_log::inert;
+use super::secrets::mask;
+
 /// Set when a result file is written to stdout, so that nothing else may be printed there.
 static STDOUT_IS_RESERVED: AtomicBool = AtomicBool::new(false);
 
@@ -16,6 +19,11 @@ pub(crate) fn reserve_stdout() -> bool {
 
 /// Prints one or more lines of a result.
 pub fn print_line(text: &str) -> io::Result<()> {
+    print_ci_commands(&inert(text))
+}
+
+/// Prints lines that the CI service is meant to obey.
+pub(crate) fn print_ci_commands(text: &str) -> io::Result<()> {
     let text = text.trim_end_matches('\n');
     if STDOUT_IS_RESERVED.load(Ordering::Relaxed) {
         return writeln!(anstream::stderr().lock(), "{text}");
@@ -39,13 +47,13 @@ pub fn print_json_text(compact: &str) -> io::Result<()> {
 
 /// Prints a message to stderr. A stderr that is closed or full is no error: the message is not a result.
 pub fn print_note(text: impl Display) {
-    _ = writeln!(anstream::stderr().lock(), "stormglass: {text}");
+    _ = writeln!(anstream::stderr().lock(), "{}", inert(&mask(&format!("stormglass: {text}"))));
 }
 
 /// Prints a message without colours to stderr, and wraps its lines.
 pub(crate) fn print_wrapped_note(text: impl Display) {
-    let text = super::wrap::wrapped(&printable(&format!("stormglass: {text}")), 0);
-    _ = writeln!(anstream::stderr().lock(), "{text}");
+    let text = super::wrap::wrapped(&printable(&mask(&format!("stormglass: {text}"))), 0);
+    _ = writeln!(anstream::stderr().lock(), "{}", inert(&text));
 }
 
 /// Escapes the invisible characters of a text from a file, except line ends, so that it cannot control the terminal.

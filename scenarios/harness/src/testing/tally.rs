@@ -11,6 +11,7 @@ use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, StoryTally, T
 use crate::outcome::{RunResult, Verdict};
 use crate::report::{Overview, SummaryDetail, notes};
 use crate::story::Story;
+use crate::support::ci_log::inert;
 use crate::support::printable;
 
 pub(super) const PREFIX: &str = "stormglass: warning: ";
@@ -79,7 +80,7 @@ pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Durati
     for failure in &mut overview.stories[0].failures {
         failure.next = None;
     }
-    print!("{}", strip_str(&(overview.summary(SummaryDetail::default()) + &overview.ending())));
+    print!("{}", strip_str(&inert(&(overview.summary(SummaryDetail::default()) + &overview.ending()))));
 }
 
 /// Prepares a result for printing. `stories` only add their claims.
@@ -92,6 +93,6 @@ fn overview<'a>(result: &'a CampaignResult, stories: &'a [Story]) -> Overview<'a
 pub(super) fn show_line(line: &str) {
     if SHOWN.with_borrow_mut(|shown| shown.insert(line.to_owned())) {
         // Write directly, because the test runner captures `eprintln!`. A closed stream must not fail the test.
-        _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
+        _ = std::io::stderr().write_all(format!("{}\n", inert(line)).as_bytes());
     }
 }

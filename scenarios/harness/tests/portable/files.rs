@@ -62,3 +62,23 @@ fn the_errors_of_a_simulated_disk_have_their_kinds() {
     ];
     assert_eq!(outcome.unwrap(), expected);
 }
+
+#[stormglass::story]
+#[ignore = "another test runs it"]
+async fn writes_with_std(stage: stormglass::Stage) {
+    let node = stage.world().node("a", || async { std::fs::write("notes.txt", "of a node") });
+    stage
+        .world()
+        .spawn_on(node, stormglass::sim::time::sleep(std::time::Duration::from_secs(1)))
+        .await
+        .unwrap();
+}
+
+#[test]
+fn a_relative_path_of_a_node_does_not_reach_the_project() {
+    let project = crate::Project::new();
+    let notes = project.0.path().join("notes.txt");
+    std::fs::write(&notes, "of the user").unwrap();
+    project.test("files::writes_with_std", 0);
+    assert_eq!(std::fs::read_to_string(notes).unwrap(), "of the user");
+}

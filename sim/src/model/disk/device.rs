@@ -13,6 +13,7 @@ use super::space::Usage;
 use super::tree::{Ino, Tree};
 use super::unfinished::UnfinishedOperations;
 use super::write_back_errors::{ErrorCursor, WriteBackErrors};
+use crate::inputs::Preloaded;
 use crate::model::link::{Latency, nanos};
 use crate::model::random::Ratio;
 use std::collections::BTreeMap;
@@ -111,6 +112,8 @@ pub struct Disk {
     /// The file system model under which this disk lost unsynced changes or failed a sync, or
     /// `None` if neither has happened. It is POSIX if any such outcome was outside ext4's rules.
     pub(crate) relied_on: Option<FileSystem>,
+    /// The copies of host files that no program has opened yet, by inode number.
+    pub(crate) unopened: BTreeMap<u64, Preloaded>,
 }
 
 impl Default for Disk {
@@ -148,6 +151,7 @@ impl Disk {
             stalled_until: 0,
             ext4: None,
             relied_on: None,
+            unopened: BTreeMap::new(),
         }
     }
 

@@ -152,6 +152,7 @@ impl Disk {
         self.journal.clear();
         self.ext4 = self.ext4.is_some().then(Box::default);
         self.handles.clear();
+        self.unopened.clear();
         self.unfinished.clear();
         self.account_all();
         self.write_back_errors = WriteBackErrors::default();

@@ -17,7 +17,7 @@ mod stream;
 
 pub use call::call;
 pub use server::{Call, Listener, Server, listen};
-pub(crate) use stream::forget_connections;
+pub(crate) use stream::{OWN_TOKEN, forget_connections};
 
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;

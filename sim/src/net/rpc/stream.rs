@@ -4,14 +4,19 @@
 //! a request the tag is 0 and the body is the method (u64) and the payload. For a reply the tag is the
 //! status, from 1, and the body is the payload. Integers are little-endian. All calls from a node to an
 //! address share one connection. If it breaks, each of them ends with `Unknown`.
+//!
+//! A process that [has a token](crate::real::require_token) begins each connection with a frame that holds it, and
+//! answers the requests of any other connection with a denial.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::hint::black_box;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::OnceLock;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -30,10 +35,25 @@ use crate::net::tcp::{TcpListener, TcpStream};
 use crate::time::{self, Sleep, sleep};
 
 const REQUEST: u8 = 0;
+const TOKEN: u8 = 254;
+const DENIED: u8 = 255;
 /// The maximum length of a frame. A longer one is an error of the peer and ends the connection.
 const LARGEST: usize = 64 << 20;
 /// The number of requests of a connection that may wait for the server before it stops reading.
 const BACKLOG: usize = 1024;
+
+/// The secret that this process shares with its peers on real machines.
+pub(crate) static OWN_TOKEN: OnceLock<String> = OnceLock::new();
+
+fn own_token() -> Option<&'static [u8]> {
+    OWN_TOKEN.get().filter(|_| !is_simulated()).map(String::as_bytes)
+}
+
+/// Compares every byte, so that the time taken does not tell how many were right.
+fn is_same_token(own: &[u8], given: &[u8]) -> bool {
+    let difference = own.iter().zip(given).fold(0, |all, (own, given)| black_box(all | (own ^ given)));
+    difference == 0 && own.len() == given.len()
+}
 
 /// Returns whether calls travel over TCP here.
 #[inline]
@@ -58,10 +78,10 @@ pub(super) async fn call(
         sent.set(true);
         connection.send(method.number, &payload, answer);
         let broken = |_| Error::Unknown(format!("the connection to {to} broke"));
-        let (status, payload) = reply.await.map_err(broken)?;
-        match status {
-            Status::Ok => Ok(Box::new(payload)),
-            other => Err(refusal(other, &to, method.name)),
+        match reply.await.map_err(broken)? {
+            Some((Status::Ok, payload)) => Ok(Box::new(payload)),
+            Some((other, _)) => Err(refusal(other, &to, method.name)),
+            None => Err(Error::Refused(format!("{to} requires another token"))),
         }
     };
     match time::timeout(timeout, exchange).await {
@@ -71,7 +91,10 @@ pub(super) async fn call(
     }
 }
 
-type Waiting = Rc<RefCell<BTreeMap<u64, oneshot::Sender<(Status, Vec<u8>)>>>>;
+/// Receives the reply to a call, or `None` if the call was denied.
+type Answer = oneshot::Sender<Option<(Status, Vec<u8>)>>;
+
+type Waiting = Rc<RefCell<BTreeMap<u64, Answer>>>;
 
 /// The client side of a connection.
 #[derive(Clone)]
@@ -99,18 +122,28 @@ async fn connection(address: SocketAddr) -> io::Result<Connection> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     let (frames, outgoing) = mpsc::unbounded_channel();
+    if let Some(token) = own_token() {
+        // The receiver is still here.
+        let _ = frames.send(frame(0, TOKEN, &[], token));
+    }
     let connection = Connection { frames, waiting: Waiting::default(), next: Rc::default() };
     *slot = Some(connection.clone());
     let waiting = connection.waiting.clone();
     drop(spawn(async move {
         let (read, write) = tokio::io::split(stream);
         let replies = async {
-            let mut read = tokio::io::BufReader::new(read);
+            let (mut read, mut was_denied) = (tokio::io::BufReader::new(read), false);
             while let Ok(Some(frame)) = read_frame(&mut read).await {
-                let Some(status) = status_of(frame.tag) else { break };
+                let status = status_of(frame.tag);
+                if status.is_none() && frame.tag != DENIED {
+                    break;
+                }
+                if status.is_none() && !std::mem::replace(&mut was_denied, true) {
+                    tracing::warn!("{address} requires another token");
+                }
                 if let Some(answer) = waiting.borrow_mut().remove(&frame.call) {
                     // The call may have timed out.
-                    let _ = answer.send((status, frame.rest));
+                    let _ = answer.send(status.map(|status| (status, frame.rest)));
                 }
             }
         };
@@ -129,7 +162,7 @@ pub(crate) fn forget_connections() {
 }
 
 impl Connection {
-    fn send(&self, method: u64, payload: &[u8], answer: oneshot::Sender<(Status, Vec<u8>)>) {
+    fn send(&self, method: u64, payload: &[u8], answer: Answer) {
         let call = self.next.get();
         self.next.set(call + 1);
         self.waiting.borrow_mut().insert(call, answer);
@@ -265,7 +298,17 @@ async fn serve(stream: TcpStream, peer: SocketAddr, gather: mpsc::Sender<RawCall
     let (frames, outgoing) = mpsc::unbounded_channel();
     let requests = async {
         let mut read = tokio::io::BufReader::new(read);
+        let mut is_admitted = own_token().is_none();
         while let Ok(Some(frame)) = read_frame(&mut read).await {
+            if frame.tag == TOKEN {
+                is_admitted = own_token().is_none_or(|own| is_same_token(own, &frame.rest));
+                continue;
+            }
+            if !is_admitted {
+                // If the connection has ended, nothing waits for the denial.
+                let _ = frames.send(self::frame(frame.call, DENIED, &[], &[]));
+                continue;
+            }
             let (REQUEST, Some((method, payload))) = (frame.tag, frame.rest.split_first_chunk()) else {
                 return;
             };

@@ -127,6 +127,9 @@ impl Handle {
             let path = self.program.on_node(&file.path);
             options::write_file(disk, &path, &file.content)
                 .map_err(|error| format!("cannot write {} to its disk: {error}", path.display()))?;
+            if let (Ok(number), Some(source)) = (disk.number(&path), &file.source) {
+                disk.unopened.insert(number, source.clone());
+            }
             let is_executable = file.content.starts_with(b"#!") || file.content.starts_with(b"\x7fELF");
             // The root of a container keeps the owner that its image gives it.
             let is_own = |part: &&str| *part != "/" || self.program.container.is_none();

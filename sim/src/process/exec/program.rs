@@ -86,6 +86,8 @@ pub(crate) struct File {
     pub(crate) content: Rc<[u8]>,
     /// The modification time, since 1970.
     pub(crate) modified: Option<std::time::Duration>,
+    /// The host file of which it is a copy.
+    pub(crate) source: Option<inputs::Preloaded>,
 }
 
 /// The permissions of a file or folder on a node.
@@ -171,18 +173,20 @@ impl Program {
     /// Puts a file and its folders on the node's disk, synced, before the first start. A restart finds what the program has
     /// left of it. A relative path begins at the working directory. A script with `#!` or an ELF file is executable.
     pub fn file(self, path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> Program {
-        self.dated_file(path.as_ref(), content.as_ref(), None)
+        self.copied_file(path.as_ref(), content.as_ref(), None, None)
     }
 
-    /// Like [`file`](Program::file), but can set the modification time, as the time since 1970.
+    /// Like [`file`](Program::file), but can set the modification time, as the time since 1970, and the host file
+    /// that is recorded when a program opens this one.
     #[doc(hidden)]
-    pub fn dated_file(
+    pub fn copied_file(
         mut self,
         path: &Path,
         content: &[u8],
         modified: Option<std::time::Duration>,
+        source: Option<inputs::Preloaded>,
     ) -> Program {
-        self.files.push(File { path: path.to_owned(), content: content.into(), modified });
+        self.files.push(File { path: path.to_owned(), content: content.into(), modified, source });
         self
     }
 

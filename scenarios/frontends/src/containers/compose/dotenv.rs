@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use stormglass_harness::internal::recording;
+use stormglass_harness::internal::secrets;
 use stormglass_sim::inputs;
 
 pub(super) struct DotEnv {
@@ -31,7 +31,7 @@ impl DotEnv {
 
     pub(super) fn get(&self, name: &str) -> Option<String> {
         let as_json = || Ok(serde_json::to_string(&self.values.get(name))?);
-        let recorded = inputs::remember(&format!("{name} in .env"), as_json).ok()?;
-        serde_json::from_str::<Option<String>>(&recorded).ok()?.inspect(|_| recording::mark_variable(name))
+        let recorded = inputs::remember_secret(&format!("{name} in .env"), as_json).ok()?;
+        serde_json::from_str::<Option<String>>(&recorded).ok()?.inspect(|value| secrets::add(name, value))
     }
 }

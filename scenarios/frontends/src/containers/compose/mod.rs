@@ -17,6 +17,7 @@ use std::path::{Component, Path, PathBuf};
 
 use serde::Serialize;
 use stormglass_checker::Sort;
+use stormglass_harness::internal::secrets;
 use stormglass_sim::inputs;
 
 use crate::base::Selection;
@@ -84,6 +85,7 @@ impl Project {
 
     fn try_read(path: &Path, selection: &Selection) -> std::result::Result<Parsed, String> {
         let text = read_text(path)?;
+        secrets::add_public(&text);
         let folder = inputs::canonicalize(path.with_file_name("."))
             .map_err(|error| format!("{}: {error}", path.display()))?;
         let dotenv = DotEnv::read(&folder)?;
@@ -183,7 +185,7 @@ impl Project {
 }
 
 fn variable(name: &str) -> Option<String> {
-    inputs::var(name).map(|value| value.display().to_string())
+    inputs::var(name).map(|value| value.display().to_string()).inspect(|value| secrets::add(name, value))
 }
 
 /// Drops optional dependencies on missing services. Fails if a required service is missing or the

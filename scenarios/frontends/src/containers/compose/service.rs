@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Serialize;
-use stormglass_harness::internal::recording;
+use stormglass_harness::internal::secrets;
 use stormglass_harness::internal::{bytes_or_zero, duration_or_zero};
 use stormglass_sim::inputs;
 use stormglass_sim::process::container::Limit;
@@ -228,7 +228,7 @@ impl Service {
                 self.env_files.push(path);
             }
         }
-        all.keys().for_each(|name| recording::mark_variable(name));
+        all.iter().for_each(|(name, value)| secrets::add(name, value));
         self.environment.extend(all.into_iter().map(|(name, value)| (name, Some(value))));
         Ok(())
     }

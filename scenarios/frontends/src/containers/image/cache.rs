@@ -1,22 +1,12 @@
 //! The folder in which layers are unpacked. Its entries appear whole, and never change.
 
 use std::path::{Path, PathBuf};
-use std::{env, fs, io};
+use std::{fs, io};
 
-const VARIABLE: &str = "STORMGLASS_CACHE";
+use stormglass_harness::internal::cache::folder;
+
 /// The name prefix of a folder in which a cache entry is still being written.
 const UNFINISHED: &str = ".tmp";
-
-fn folder(kind: &str) -> io::Result<PathBuf> {
-    let set = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let of_user = || set("XDG_CACHE_HOME").or_else(|| Some(set("HOME")?.join(".cache")));
-    let advice = |why| io::Error::other(format!("{why}; set {VARIABLE} to a folder for unpacked images"));
-    let top = set(VARIABLE).or_else(|| Some(of_user()?.join("stormglass")));
-    let folder = top.ok_or_else(|| advice("HOME is not set".to_owned()))?.join(kind);
-    fs::create_dir_all(&folder)
-        .and_then(|()| fs::canonicalize(&folder))
-        .map_err(|error| advice(format!("{}: {error}", folder.display())))
-}
 
 /// Returns the path of an entry. If that is missing, `create` makes it at a temporary path.
 pub(super) fn provide(

@@ -106,10 +106,14 @@ impl Layer {
     /// Returns its folder in the cache. What it unpacks for that is taken from `room`.
     pub(super) fn provide(&self, store: &Store, room: &mut SizeBudget) -> io::Result<PathBuf> {
         let (name, mut is_verified) = (digits(&self.diff_id)?, false);
-        let folder = cache::provide(&format!("layers-{FORMAT}"), name, |folder| {
-            is_verified = true;
-            self.read(store, &mut |archive| unpack(archive, folder, room))
-        })?;
+        let folder = cache::provide(
+            &format!("{}{FORMAT}", stormglass_harness::internal::cache::LAYERS),
+            name,
+            |folder| {
+                is_verified = true;
+                self.read(store, &mut |archive| unpack(archive, folder, room))
+            },
+        )?;
         // Whether a damaged copy is refused must not depend on the cache.
         cache::provide("verified", &format!("{name}-{}", store.stamp(&self.file)?), |mark| {
             if !is_verified {

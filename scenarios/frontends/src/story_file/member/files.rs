@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use stormglass_sim::inputs;
+use stormglass_sim::inputs::{self, Preloaded};
+
+use crate::assertions::{STOP_FAULTS, mentions_setup};
 
 /// The most levels of a folder in `files`. More are a cycle of links.
 const MAX_DEPTH: usize = 32;
@@ -14,6 +16,7 @@ pub(in crate::story_file) struct Copied {
     pub(in crate::story_file) source: PathBuf,
     pub(in crate::story_file) content: Vec<u8>,
     pub(super) modified_seconds: i64,
+    pub(super) preloaded: Preloaded,
 }
 
 /// The permissions of a copied file or folder. Its owner may always read and write it, even if the checkout is
@@ -42,11 +45,19 @@ pub(super) fn copy(
         is_folder: found.is_dir(),
     };
     if found.is_file() {
-        let content = inputs::read(&path).map_err(|error| failed(&error))?;
-        let is_program = content.starts_with(b"#!") || content.starts_with(b"\x7fELF");
+        let (preloaded, content) = Preloaded::read(&path).map_err(|error| failed(&error))?;
+        // A replay lacks the content of a file that nothing opens, so what follows from it is recorded.
+        let detect = || match content.starts_with(b"#!") || content.starts_with(b"\x7fELF") {
+            true => Ok("yes".to_owned()),
+            false => Err(std::io::ErrorKind::NotFound.into()),
+        };
+        let is_program = inputs::remember(&format!("{} is a program", path.display()), detect).is_ok();
+        if mentions_setup(&content) || memchr::memmem::find(&content, STOP_FAULTS.as_bytes()).is_some() {
+            preloaded.note_opened();
+        }
         files.insert(
             target.to_owned(),
-            Copied { source: source.to_owned(), content, modified_seconds: found.seconds },
+            Copied { source: source.to_owned(), content, modified_seconds: found.seconds, preloaded },
         );
         return Ok(vec![mode(if is_program { 0o700 | (found.mode & 0o044) >> 2 } else { 0o600 })]);
     }

@@ -338,7 +338,12 @@ impl Member {
             return self.contain(base, command, program);
         }
         for (path, file) in &self.files {
-            program = program.dated_file(path, &file.content, self.file_times.get(path).copied());
+            program = program.copied_file(
+                path,
+                &file.content,
+                self.file_times.get(path).copied(),
+                Some(file.preloaded.clone()),
+            );
         }
         program =
             self.modes.iter().fold(program, |program, it| program.mode(&it.path, it.bits, it.is_folder));

@@ -6,11 +6,13 @@
 //!
 //! `plan` reads the story, `addresses` points its adapters at the cluster, and `phases` directs the recording.
 //! `session` performs the operations that `workload` draws, `adapter` runs one adapter, and `journal` writes the file.
+//! `ownership` keeps the operations away from data that exists.
 //! The verdict is derived from that file alone, by the code of `stormglass check`.
 
 mod adapter;
 mod addresses;
 mod journal;
+mod ownership;
 mod phases;
 mod plan;
 mod session;
@@ -38,8 +40,8 @@ const FIRST_KEYS: Range<u64> = 10_000_000_000_000..90_000_000_000_000;
 
 #[derive(Args)]
 #[command(
-    after_help = "This writes to a real system, under keys that it draws at random and does not delete. It starts no \
-    server and injects no fault.\n\nExit codes: 0 the history holds, 1 a violation, 3 undecided, 64 invalid input."
+    after_help = "This writes to a real system, under keys that it draws at random, has seen to be empty, and does not \
+    delete. It starts no server and injects no fault.\n\nExit codes: 0 the history holds, 1 a violation, 3 undecided, 64 invalid input."
 )]
 pub(crate) struct Record {
     /// A story file with [check] and an `adapter`

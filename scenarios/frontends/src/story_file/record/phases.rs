@@ -102,7 +102,7 @@ impl Phases<'_> {
         let session = self.session;
         let deadline = Deadline::after(session.times.time);
         let startup = Deadline::after(session.times.final_timeout.max(MIN_STARTUP));
-        // Nothing is written until a read has shown that there is no data to overwrite.
+        // The cluster may still be starting.
         loop {
             self.execute(&Job::Probe(ProbeOp::Read), |_| true);
             if session.state().answered > 0 {
@@ -115,7 +115,6 @@ impl Phases<'_> {
                 return false;
             }
         }
-        session.state().may_have_data = true;
         // A server that is still starting, or fails once, must not be taken for a follower.
         for _ in 1..SURVEYS {
             if self.survey() || !session.wait(SURVEY_PAUSE, deadline) {

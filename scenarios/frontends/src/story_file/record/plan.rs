@@ -31,6 +31,8 @@ pub(super) struct Plan {
     pub(super) check: &'static CheckSpec,
     pub(super) rules: CheckRules,
     pub(super) mix: OpMix,
+    /// The name of the operation that reads a key.
+    pub(super) read: &'static str,
     pub(super) weights: Weights,
     /// Notes on the parts of the workload that are left out.
     pub(super) omissions: Vec<String>,
@@ -89,6 +91,7 @@ impl Plan {
             adapters,
             rules,
             mix: workload.mix,
+            read: if weights.supports.is_some() { "get" } else { workload.verbs.read },
             weights,
             omissions: omissions(&file),
             check: Box::leak(Box::new(check)),

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_check::Deadline;
-use stormglass_check::printed::{Fields, Line, Role, as_checked, is_empty};
+use stormglass_check::printed::{Line, Role};
 use stormglass_check::recording::{End, Note, Setup};
 use stormglass_checker::workloads::Operation;
 use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, RESTART, RETRY};
@@ -21,6 +21,7 @@ use stormglass_harness::internal::recovery::ProbeOp;
 
 use super::adapter::{Adapter, Launch, Reply};
 use super::journal::{Journal, Open};
+use super::ownership::{Foreign, Ownership};
 use super::plan::Plan;
 use super::workload::Workload;
 use super::{Times, signals};
@@ -55,8 +56,7 @@ pub(super) struct Session<'a> {
 pub(super) struct State {
     pub(super) journal: Journal,
     pub(super) answered: usize,
-    /// Whether writes have begun.
-    pub(super) may_have_data: bool,
+    ownership: Ownership,
     /// The adapters of which an operation has timed out.
     pub(super) timed_out: BTreeSet<String>,
     workload: Workload,
@@ -79,7 +79,7 @@ impl<'a> Session<'a> {
         let state = State {
             journal,
             answered: 0,
-            may_have_data: false,
+            ownership: Ownership::new(plan.mix, plan.read),
             timed_out: BTreeSet::new(),
             workload,
             exits: BTreeMap::new(),
@@ -178,8 +178,25 @@ impl<'a> Session<'a> {
         self.state().journal.note(&Note::ReadBack { client: adapter.launch.name.clone() })
     }
 
-    /// Performs an operation, and returns it as it was recorded.
+    /// Performs an operation, and returns it as it was recorded. If a key that it would write cannot be shown to be
+    /// empty, this returns the read that has failed instead.
     fn perform(
+        &self,
+        adapter: &mut Adapter<'_>,
+        operation: Value,
+        timeout: Duration,
+    ) -> Result<Operation, String> {
+        let read_before = || self.state().ownership.read_before(&operation);
+        if let Some(read) = read_before() {
+            let read = self.send(adapter, read, timeout)?;
+            if self.has_ended() || read_before().is_some() {
+                return Ok(read);
+            }
+        }
+        self.send(adapter, operation, timeout)
+    }
+
+    fn send(
         &self,
         adapter: &mut Adapter<'_>,
         mut operation: Value,
@@ -213,20 +230,31 @@ impl<'a> Session<'a> {
     fn accept(&self, launch: &Launch, open: Open, operation: &Value, line: &[u8]) -> Result<(), String> {
         let Line { role, mut fields, .. } = Line::answer(&launch.name, line, operation)?;
         fields.retain(|field, _| self.only_key.is_none() || field != "key");
-        let fields = self.plan.weights.recorded_end(operation, fields);
         let mut state = self.state();
         state.started.insert(launch.group.clone());
+        let mut generated = operation.clone();
+        if let Some(fields) = generated.as_object_mut().filter(|_| self.only_key.is_some()) {
+            fields.remove("key");
+        }
+        let owned = if matches!(role, Role::Answer) {
+            state.ownership.note_answer(&generated, &fields)
+        } else {
+            Ok(())
+        };
+        let fields = self.plan.weights.recorded_end(operation, fields);
         match role {
-            Role::Answer
-                if !state.may_have_data && self.plan.mix.has_state() && has_data(operation, &fields) =>
-            {
-                let why = "a fresh key has data already, so nothing is written; the adapter must use the key that it is given";
+            Role::Answer if matches!(owned, Err(Foreign::Key)) => {
+                let why = "a fresh key has data already, so nothing more is written; the adapter must use the key that it is given";
                 Err(why.to_owned())
             }
             Role::Answer => {
                 state.answered += 1;
                 state.workload.note_reply(&launch.name, operation, &fields);
-                state.journal.answer(open, fields)
+                // The history keeps the answer, which is a violation if the store has invented the value.
+                state.journal.answer(open, fields)?;
+                owned.map_err(|_| {
+                    "a key has a value that no client has written, so nothing more is written".to_owned()
+                })
             }
             Role::Failure => state.journal.fail(open, fields, quote(line)),
             Role::Call | Role::Unknown => state.journal.abandon(open, quote(line)),
@@ -249,13 +277,4 @@ impl<'a> Session<'a> {
 
 fn quote(line: &[u8]) -> String {
     format!("{:.300}", String::from_utf8_lossy(line))
-}
-
-/// Returns whether the answer to a read shows any data.
-fn has_data(read: &Value, answer: &Fields) -> bool {
-    let mut fields = answer.clone();
-    fields.insert("op".to_owned(), read["op"].clone());
-    let fields = as_checked(&fields);
-    let mut steps = fields.get("txn").and_then(Value::as_array).into_iter().flatten();
-    !is_empty(fields.get("output")) || steps.any(|step| !is_empty(step.get(2)))
 }

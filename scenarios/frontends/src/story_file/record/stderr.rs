@@ -1,9 +1,14 @@
 //! Passes on the stderr of an adapter, and keeps its end, which usually says why the adapter has exited.
 
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::process::Command;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+
+use stormglass_harness::internal::ci_log::inert_in_ci;
+
+/// The length at which a line is passed on although it has not ended.
+const MAX_LINE: u64 = 1 << 20;
 
 /// The most bytes and lines that are kept.
 const MAX_BYTES: usize = 2000;
@@ -16,15 +21,16 @@ pub(super) struct Stderr(Receiver<Vec<u8>>);
 
 impl Stderr {
     pub(super) fn of(command: &mut Command) -> io::Result<Stderr> {
-        let (mut reader, writer) = io::pipe()?;
+        let (reader, writer) = io::pipe()?;
         command.stderr(writer);
         let (sender, receiver) = channel();
         std::thread::Builder::new().spawn(move || {
             let mut tail = Vec::new();
-            let mut buffer = [0; 4096];
-            while let Ok(count @ 1..) = reader.read(&mut buffer) {
-                _ = io::stderr().write_all(&buffer[..count]);
-                tail.extend(&buffer[..count]);
+            let (mut reader, mut line) = (BufReader::new(reader), Vec::new());
+            // Whole lines are passed on, since a command of a CI service is recognised only in one piece.
+            while let Ok(1..) = reader.by_ref().take(MAX_LINE).read_until(b'\n', &mut line) {
+                _ = io::stderr().write_all(&inert_in_ci(&line));
+                tail.append(&mut line);
                 tail.drain(..tail.len().saturating_sub(MAX_BYTES));
             }
             _ = sender.send(tail);

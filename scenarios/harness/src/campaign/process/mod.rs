@@ -95,6 +95,8 @@ pub(super) struct WorkerProcess {
     cpu_seconds: Rc<Cell<f64>>,
     /// The CPU time that executables have used in this worker's runs.
     pub(super) costs: CpuCosts,
+    /// The worker's current folder, on platforms without the guard.
+    _scratch: Option<tempfile::TempDir>,
 }
 
 /// What a dead worker leaves: the request in progress with the cause of death, and the requests not yet started.
@@ -108,7 +110,15 @@ impl WorkerProcess {
         events: &Sender<WorkerEvent>,
         cpu_seconds: Rc<Cell<f64>>,
     ) -> io::Result<Self> {
-        let mut command = protocol::command(program, limits);
+        // Without the guard, a node's relative paths would lead into the user's project.
+        let scratch = (!guard::COVERED).then(tempfile::tempdir).transpose()?;
+        let mut command;
+        if let Some(scratch) = &scratch {
+            command = protocol::command(&std::path::absolute(program)?, limits);
+            command.current_dir(scratch);
+        } else {
+            command = protocol::command(program, limits);
+        }
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = if limits.any_addresses {
             command.spawn()?
@@ -122,6 +132,7 @@ impl WorkerProcess {
             read_lines(id, err, events.clone(), WorkerEvent::Stderr, WorkerEvent::StderrClosed)?;
         }
         Ok(Self {
+            _scratch: scratch,
             child,
             stdin,
             requests: VecDeque::new(),

@@ -72,10 +72,14 @@ impl Finding {
         campaign::file_name(&request, &self.overrides, self.until_ns)
     }
 
-    /// Writes the finding into `folder`, which is created if it does not exist.
+    /// Writes the finding into `folder`, which is created if it does not exist. If the usual name is taken by the
+    /// finding of another failure, the id of this one is added to it.
     pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
-        let path = folder.join(self.file_name());
-        write_atomically(&path, crate::support::pretty(self)?.as_bytes())?;
+        let text = crate::support::pretty(self)?;
+        let saved: campaign::SavedRun = serde_json::from_str(&text)?;
+        let ids = saved.expected.as_ref().map(campaign::ids_of).unwrap_or_default();
+        let path = campaign::free_path(folder.join(self.file_name()), &ids);
+        write_atomically(&path, text.as_bytes())?;
         Ok(path)
     }
 

@@ -115,11 +115,16 @@ impl FailureGroup {
 
 impl StoryTally {
     /// Adds a run to the statistics of each distinct failure that occurred in it.
-    pub(super) fn count_failures(&mut self, outcome: &RunResult) -> TallyUpdate {
+    pub(super) fn count_failures(
+        &mut self,
+        outcome: &RunResult,
+        file: Option<&std::ffi::OsStr>,
+    ) -> TallyUpdate {
         let mut update = TallyUpdate::default();
         let Some(others) = outcome.failures.len().checked_sub(1) else { return update };
         let RunResult { seed, schedule, events, .. } = *outcome;
-        let file = RunRequest::of(outcome).name() + ".json";
+        let file =
+            file.map_or_else(|| RunRequest::of(outcome).name() + ".json", |name| name.display().to_string());
         let sample = SavedSample { others, faults: outcome.tested.faults.values().sum(), events, seed, file };
         let this_run = FailureGroup {
             count: 1,

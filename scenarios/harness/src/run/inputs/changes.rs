@@ -11,6 +11,7 @@ use stormglass_sim::inputs::{self, Answer, Kind, Noted, Query};
 use super::store::{Manifest, has_hash, machine};
 use crate::support::inputs::hash_text;
 use crate::support::printable;
+use crate::support::secrets::has_secret_name;
 
 const MAX_LISTED: usize = 8;
 
@@ -54,15 +55,16 @@ pub(crate) fn files_read_from_host(story: &str, is_wanted: impl Fn(&Noted) -> bo
 
 /// Returns whether a query reads an environment variable that configures a story. `PATH`, `HOME`
 /// and `PWD` are excluded: they vary by host, and the files they locate are compared directly.
-fn is_setting(query: &Query) -> bool {
+pub(super) fn is_setting(query: &Query) -> bool {
     query.kind == Kind::Variable && !["PATH", "HOME", "PWD"].contains(&&*query.name)
 }
 
-/// Returns a hash of the environment variables that these loaded stories use, if they use any.
+/// Returns a hash of the environment variables that these loaded stories use, if they use any. Results are shared, and
+/// a short value could be guessed from its hash, so those whose names suggest a secret are left out.
 pub(crate) fn hash_of_variables(stories: &[String]) -> Option<String> {
     let noted = stories.iter().flat_map(|story| inputs::noted(super::journal_key(story)));
     let settings: Vec<_> = noted
-        .filter(|(query, _)| is_setting(query))
+        .filter(|(query, _)| is_setting(query) && !has_secret_name(&query.name))
         .map(|(query, noted)| (query.name, noted.answer))
         .collect();
     if settings.is_empty() {
@@ -85,7 +87,7 @@ impl InputChanges {
     pub(crate) fn since(manifest: &Manifest) -> Self {
         let mut changes = Self::default();
         for (query, then) in &manifest.answers {
-            if !matches!(query.kind, Kind::Variable | Kind::Value) {
+            if !matches!(query.kind, Kind::Variable | Kind::Value | Kind::Secret) {
                 changes.compare_file(query, then);
             } else if is_setting(query) && query.ask() != *then {
                 changes.variables.push(query.name.clone());

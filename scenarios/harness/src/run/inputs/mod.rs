@@ -4,10 +4,12 @@
 //! command, workers, forks ──► journal ──► save ──► stormglass-inputs/ ──► replay_with ──► command, workers, forks
 //! ```
 //! The *journal* is a temporary file that lists each `Query` of the runs, such as for a file's content, with the host's
-//! `Answer`. A *recording* is a saved copy of these inputs, and its *manifest* lists them. A command has one journal and
-//! replays at most one recording. It passes both to its workers, where [`stormglass_sim::inputs`] uses them.
+//! `Answer`. A *recording* is a saved copy of these inputs, and its *manifest* lists them. Those that may be secret
+//! are saved in the user's cache instead ([`privacy`]). A command has one journal and replays at most one recording.
+//! It passes both to its workers, where [`stormglass_sim::inputs`] uses them.
 
 pub(crate) mod changes;
+mod privacy;
 mod store;
 mod trust;
 
@@ -21,6 +23,7 @@ use std::sync::{MutexGuard, PoisonError};
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query};
 use tempfile::TempDir;
 
+use self::privacy::Privacy;
 pub(crate) use self::store::InputStore;
 pub use self::store::{FOLDER, Manifest, is_hash};
 pub(crate) use self::trust::TrustedStories;
@@ -34,9 +37,6 @@ const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
 /// The environment variable with the path of the only story file that may run commands on the host; empty for none.
 const TRUSTED: &str = "STORMGLASS_WORKER_TRUSTED";
 
-/// The prefix of the names that [`mark_variable`] records.
-const VARIABLE_MARK: &str = "environment variable ";
-
 #[derive(Default)]
 struct InputState {
     /// The journal is an unnamed file, so that a killed command leaves nothing behind.
@@ -49,8 +49,13 @@ struct InputState {
     trust: TrustedStories,
     /// Whether workers must enforce `trust`, because they load a recorded story that this process has not checked.
     workers_check_trust: bool,
-    /// The environment variables about whose recording the user has been warned.
+    /// Whether each file is private. This is decided once, because it may take a call of git.
+    is_private: BTreeMap<Query, bool>,
+    /// The private inputs that the user has been told about.
     announced: BTreeSet<String>,
+    is_quiet: bool,
+    /// The hashes of the contents that are not stored with findings.
+    withheld_hashes: BTreeSet<String>,
 }
 
 struct CopiedFile {
@@ -75,19 +80,36 @@ impl InputState {
         Ok(())
     }
 
-    /// Warns, once for each environment variable, that its value is recorded, since it may be secret.
-    fn announce_variables(&mut self, answers: &BTreeMap<Query, Answer>) {
-        let names = answers.iter().filter_map(|(query, answer)| match (query.kind, answer) {
-            // PATH is not worth a notice, because every story that names a program reads it.
-            (Kind::Variable, Answer::Text(_)) if query.name != "PATH" => Some(query.name.as_str()),
-            (Kind::Value, _) => query.name.strip_prefix(VARIABLE_MARK),
-            _ => None,
+    /// Notes the hashes of the files that are not public, and drops the values that are such hashes.
+    fn withhold_hashes(
+        &mut self,
+        public: &mut BTreeMap<Query, Answer>,
+        private: &BTreeMap<Query, Option<Answer>>,
+    ) {
+        let hash_of = |answer: &Answer| {
+            if let Answer::Stored { hash, .. } = answer { Some(hash.clone()) } else { None }
+        };
+        let shared: BTreeSet<String> = public.values().filter_map(hash_of).collect();
+        let loaded = inputs::kept_hashes().into_iter().map(|hash| format!("{hash:016x}"));
+        let all = private.values().flatten().filter_map(hash_of).chain(loaded);
+        self.withheld_hashes = all.filter(|hash| !shared.contains(hash)).collect();
+        public
+            .retain(|_, answer| !matches!(answer, Answer::Text(text) if self.withheld_hashes.contains(text)));
+    }
+
+    /// Says, once for each private input, that it is not stored with the finding.
+    fn announce(&mut self, private: &BTreeMap<Query, Option<Answer>>, kept_in: &io::Result<InputStore>) {
+        let names =
+            private.keys().map(|query| &query.name).filter(|name| self.announced.insert((*name).clone()));
+        let Some(names) = changes::listed(names).filter(|_| !self.is_quiet) else { return };
+        print_note(match kept_in {
+            Ok(_) => format!(
+                "these inputs may be private, so only your cache has them, and `bundle` packs them: {names}"
+            ),
+            Err(why) => {
+                printable(&format!("these inputs may be private, and are not recorded ({why}): {names}"))
+            }
         });
-        if let Some(names) = changes::listed(names.filter(|name| self.announced.insert((*name).to_owned()))) {
-            print_note(format!(
-                "the recorded inputs in {FOLDER}/ hold the values of environment variables ({names}); check them for secrets before you share the findings"
-            ));
-        }
     }
 
     /// Copies a file into the store, unless this version is already there. On error, warns and returns `None`.
@@ -160,9 +182,14 @@ pub fn may_run_on_host(text: &[u8], folder: &Path) -> bool {
     state().trust.covers(text, folder)
 }
 
-/// Records that the inputs contain the value of an environment variable, so that the user is warned about it.
-pub fn mark_variable(name: &str) {
-    _ = inputs::remember(&format!("{VARIABLE_MARK}{name}"), || Ok("its value is recorded".to_owned()));
+/// Stops the notes about private inputs, for a command that saves a finding only for its own use.
+pub fn keep_quiet() {
+    state().is_quiet = true;
+}
+
+/// Returns whether this is the hash of a file that [`save`] has left out, because it is private or was not opened.
+pub(crate) fn is_withheld(hash: &str) -> bool {
+    state().withheld_hashes.contains(hash)
 }
 
 /// Registers the files that define the loaded stories as inputs. Fails if an output would overwrite one of them.
@@ -218,23 +245,45 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
     }
     store.create()?;
     // A run that replays a recording has read from that, so the new recording begins as its copy.
-    let mut answers = BTreeMap::new();
-    if let Some(replayed) = &state.replayed {
-        answers.clone_from(&replayed.answers);
-        if replayed.store != *store {
-            for content in replayed.contents() {
-                store.add(&File::open(replayed.store.path(content.hash))?)?;
+    let replayed = state.replayed.clone();
+    let mut answers = replayed.as_ref().map(|manifest| manifest.answers.clone()).unwrap_or_default();
+    answers.extend(inputs::noted(journal_key(story)).into_iter().map(|(query, noted)| (query, noted.answer)));
+    let files = answers.keys().filter(|query| query.kind == Kind::Content);
+    let mut privacy = Privacy::new(story, files.map(Query::path));
+    let cache = std::cell::LazyCell::new(InputStore::private);
+    let (mut public, mut private) = (BTreeMap::new(), BTreeMap::new());
+    for (query, answer) in answers {
+        let (is_private, answer) = match (answer, &replayed) {
+            (Answer::Stored { hash, size }, Some(manifest)) => {
+                let copy = manifest.path_of(&hash);
+                let is_private = match &manifest.withheld {
+                    Some(withheld) => withheld.contains(&query),
+                    None => privacy.is_private_file(&query.path(), &copy),
+                };
+                let target = if is_private { cache.as_ref().ok() } else { Some(store) };
+                if let Some(target) = target.filter(|target| target.path(&hash) != copy) {
+                    target.add(&File::open(copy)?)?;
+                }
+                (is_private, target.map(|_| Answer::Stored { hash, size }))
             }
+            // For a file that was read, the journal has only the metadata, so its content is copied now.
+            (Answer::Metadata(version), _) if query.kind == Kind::Content => {
+                let judge = || privacy.is_private_file(&query.path(), &query.path());
+                let is_private = *state.is_private.entry(query.clone()).or_insert_with(judge);
+                let target = if is_private { cache.as_ref().ok() } else { Some(store) };
+                (is_private, target.and_then(|target| state.copy(target, &query, version)))
+            }
+            (answer, _) => (Privacy::is_private_value(&query, &answer), Some(answer)),
+        };
+        if is_private {
+            private.insert(query, answer);
+        } else {
+            public.extend(answer.map(|answer| (query, answer)));
         }
     }
-    for (query, noted) in inputs::noted(journal_key(story)) {
-        // For a file that was read, the journal has only the metadata, so its content is copied now.
-        let answer = match noted.answer {
-            Answer::Metadata(version) if query.kind == Kind::Content => state.copy(store, &query, version),
-            answer => Some(answer),
-        };
-        answers.extend(answer.map(|answer| (query, answer)));
+    state.withhold_hashes(&mut public, &private);
+    if !private.is_empty() {
+        state.announce(&private, &cache);
     }
-    state.announce_variables(&answers);
-    store.add_manifest(answers)
+    store.add_manifest(public, private)
 }

@@ -1,7 +1,10 @@
 //! Stores recorded inputs in a folder: copies of the files that runs have read, and *manifests*, which list the inputs
 //! of a finding. Each file is named by its hash.
+//!
+//! Of a [private](super::privacy) input, the manifest has only the name. Its answer is in a second list, which lies in
+//! the user's cache together with the private files, or in a bundle.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env::consts::ARCH;
 use std::fs::{self, File};
 use std::io::{self, Cursor, Read, Seek};
@@ -11,12 +14,13 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query, Recording, hash};
 
 use crate::support::claims::refuse_link;
-use crate::support::{from_bytes, os};
+use crate::support::{cache, from_bytes, os};
 
 /// The name of a store, which lies next to its findings.
 pub const FOLDER: &str = "stormglass-inputs";
 
-const MANIFEST_FORMAT: u32 = 1;
+/// Format 2 has added private inputs.
+const MANIFEST_FORMAT: u32 = 2;
 
 /// The maximum sizes of a recorded file and of a manifest, in bytes.
 const MAX_FILE: u64 = 2 << 30;
@@ -38,6 +42,14 @@ pub struct Manifest {
     architecture: String,
     /// What the runs asked of the host, such as a file's content or metadata, and what they got.
     pub answers: BTreeMap<Query, Answer>,
+    /// The inputs that are private, or `None` if the manifest is older than that distinction.
+    pub withheld: Option<BTreeSet<Query>>,
+    /// The name of the list with their answers.
+    pub private_list: Option<String>,
+    /// The private inputs that this host lacks.
+    pub(crate) lacking: Vec<Query>,
+    /// The host's own files that stand in for lacking ones, by their hashes.
+    substitutes: BTreeMap<String, PathBuf>,
 }
 
 /// A file whose content is recorded.
@@ -59,6 +71,8 @@ struct ManifestFile {
     /// Missing in the files of versions that ran executables only on x86-64.
     architecture: Option<String>,
     inputs: Vec<StoredInput>,
+    withheld: Option<BTreeSet<Query>>,
+    private_list: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -66,6 +80,16 @@ struct StoredInput {
     name: String,
     kind: Kind,
     answer: Answer,
+}
+
+fn to_stored(answers: BTreeMap<Query, Answer>) -> Vec<StoredInput> {
+    answers.into_iter().map(|(Query { name, kind }, answer)| StoredInput { name, kind, answer }).collect()
+}
+
+fn from_stored(StoredInput { name, kind, answer }: StoredInput) -> (Query, Answer) {
+    // Format 1 had no kind for secrets.
+    let kind = if kind == Kind::Value && name.ends_with(" in .env") { Kind::Secret } else { kind };
+    (Query { name, kind }, answer)
 }
 
 /// Returns whether a text can be the name of a file in a store.
@@ -107,11 +131,16 @@ impl InputStore {
         Ok(Self(std::path::absolute(finding)?.with_file_name(FOLDER)))
     }
 
+    /// Returns the store for private files, in the user's cache.
+    pub(super) fn private() -> io::Result<Self> {
+        cache::private_folder().map(Self)
+    }
+
     pub fn path(&self, hash: &str) -> PathBuf {
         self.0.join(hash)
     }
 
-    /// Creates the folder. Inputs may be secret, so only the owner can read it and its files.
+    /// Creates the folder. Its programs may be confidential, so only the owner can read it and its files.
     pub(super) fn create(&self) -> io::Result<()> {
         refuse_link(&self.0)?;
         fs::create_dir_all(&self.0)?;
@@ -152,14 +181,23 @@ impl InputStore {
         Ok(Answer::Stored { hash: self.add(Cursor::new(kept))?, size: version.size })
     }
 
-    pub(super) fn add_manifest(&self, answers: BTreeMap<Query, Answer>) -> io::Result<String> {
-        let inputs =
-            answers.into_iter().map(|(Query { name, kind }, answer)| StoredInput { name, kind, answer });
+    /// Stores a manifest. `private` has the private inputs, each with its answer unless that could not be kept.
+    pub(super) fn add_manifest(
+        &self,
+        public: BTreeMap<Query, Answer>,
+        private: BTreeMap<Query, Option<Answer>>,
+    ) -> io::Result<String> {
+        let withheld = private.keys().cloned().collect();
+        let kept =
+            to_stored(private.into_iter().filter_map(|(query, answer)| Some((query, answer?))).collect());
+        let list = serde_json::to_vec(&kept)?;
         let stored = ManifestFile {
             format: MANIFEST_FORMAT,
             machine: machine(),
             architecture: Some(ARCH.to_owned()),
-            inputs: inputs.collect(),
+            inputs: to_stored(public),
+            withheld: Some(withheld),
+            private_list: (!kept.is_empty()).then(|| cache::keep_private(&list).ok()).flatten(),
         };
         self.add(Cursor::new(serde_json::to_vec(&stored)?))
     }
@@ -193,33 +231,78 @@ impl Manifest {
         }
         let bytes = fs::read(path)?;
         let ManifestHeader { format } = from_bytes(&bytes)?;
-        if format != MANIFEST_FORMAT {
+        if !(1..=MANIFEST_FORMAT).contains(&format) {
             return Err(io::Error::other(format!(
-                "its inputs have format {format}, this version reads format {MANIFEST_FORMAT}"
+                "its inputs have format {format}, this version reads format 1 to {MANIFEST_FORMAT}"
             )));
         }
-        let ManifestFile { machine, architecture, inputs, .. } = from_bytes(&bytes)?;
-        let answers =
-            inputs.into_iter().map(|StoredInput { name, kind, answer }| (Query { name, kind }, answer));
-        let manifest = Manifest {
+        let ManifestFile { machine, architecture, inputs, withheld, private_list, .. } = from_bytes(&bytes)?;
+        let mut manifest = Manifest {
             store: InputStore(path.parent().unwrap_or(path).to_owned()),
             hash: path.file_name().unwrap_or_default().display().to_string(),
             machine,
             architecture: architecture.unwrap_or_else(|| "x86_64".to_owned()),
-            answers: answers.collect(),
+            answers: inputs.into_iter().map(from_stored).collect(),
+            withheld,
+            private_list: private_list.filter(|name| is_hash(name)),
+            lacking: Vec::new(),
+            substitutes: BTreeMap::new(),
         };
+        manifest.add_private_inputs()?;
         if let Some(content) = manifest.contents().find(|content| !is_hash(content.hash)) {
             return Err(io::Error::other(format!("the path {} leads outside of its inputs", content.hash)));
         }
         Ok(manifest)
     }
 
+    /// Adds the answers that are in the private list. For a file that this host lacks, it takes the host's own.
+    fn add_private_inputs(&mut self) -> io::Result<()> {
+        if let Some(Ok(list)) = self.private_list.as_ref().map(|name| fs::read(self.path_of(name))) {
+            self.answers.extend(from_bytes::<Vec<StoredInput>>(&list)?.into_iter().map(from_stored));
+        }
+        let withheld = self.withheld.iter().flatten();
+        self.lacking = withheld.filter(|query| !self.answers.contains_key(query)).cloned().collect();
+        let folder_then = inputs::working_directory(&self.answers);
+        for query in self.lacking.iter().filter(|query| query.kind == Kind::Content) {
+            // The finding may come from a checkout at another path.
+            let path = query.path();
+            let moved =
+                folder_then.as_ref().and_then(|then| std::path::absolute(path.strip_prefix(then).ok()?).ok());
+            let Some(own) = moved.into_iter().chain([path]).find(|path| path.is_file()) else { continue };
+            let Ok((hash, size)) =
+                File::open(&own).and_then(|file| Ok((hash_of(&file)?, file.metadata()?.len())))
+            else {
+                continue;
+            };
+            for kind in [Kind::Metadata, Kind::SymlinkMetadata] {
+                match self.answers.get_mut(&Query { kind, ..query.clone() }) {
+                    Some(Answer::Metadata(recorded)) if recorded.is_file() => recorded.size = size,
+                    _ => {}
+                }
+            }
+            self.substitutes.insert(hash.clone(), own);
+            self.answers.insert(query.clone(), Answer::Stored { hash, size });
+        }
+        Ok(())
+    }
+
     pub(super) fn path(&self) -> PathBuf {
         self.store.path(&self.hash)
     }
 
+    /// Returns the file with this name: next to the finding, in the user's cache, or a substitute.
+    pub fn path_of(&self, name: &str) -> PathBuf {
+        let stored = self.store.path(name);
+        match self.substitutes.get(name) {
+            Some(own) => own.clone(),
+            None if stored.exists() => stored,
+            None => cache::private_path(name),
+        }
+    }
+
     pub(super) fn recording(&self) -> Recording {
-        Recording { answers: self.answers.clone(), folder: self.store.0.clone() }
+        let files = self.contents().map(|file| (file.hash.to_owned(), self.path_of(file.hash))).collect();
+        Recording { answers: self.answers.clone(), files }
     }
 
     pub fn contents(&self) -> impl Iterator<Item = RecordedFile<'_>> {
@@ -231,12 +314,32 @@ impl Manifest {
 
     /// Checks all contents against their hashes.
     pub fn verify(&self) -> io::Result<()> {
-        match self.contents().find(|file| !has_hash(&self.store.path(file.hash), file.hash)) {
+        match self.contents().find(|file| !has_hash(&self.path_of(file.hash), file.hash)) {
             Some(it) => Err(io::Error::other(format!(
                 "its copy of {} ({FOLDER}/{}) is missing, unreadable or damaged",
                 it.query.name, it.hash
             ))),
             None => Ok(()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_manifest_of_format_2_has_its_private_inputs_only_with_their_list() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, list) = (folder.path().join("manifest"), folder.path().join("00000000000000a1"));
+        let manifest = r#"{"format":2,"machine":"any","architecture":"x86_64",
+            "inputs":[{"name":"PATH","kind":"variable","answer":{"text":"/bin"}}],
+            "withheld":[{"name":"TOKEN","kind":"secret"}],"private_list":"00000000000000a1"}"#;
+        fs::write(&path, manifest).unwrap();
+        let token = Query { name: "TOKEN".into(), kind: Kind::Secret };
+        assert_eq!(Manifest::read(&path).unwrap().lacking, std::slice::from_ref(&token));
+        fs::write(list, r#"[{"name":"TOKEN","kind":"secret","answer":{"text":"7"}}]"#).unwrap();
+        let Manifest { answers, lacking, .. } = Manifest::read(&path).unwrap();
+        assert_eq!((answers.len(), &answers[&token], lacking.len()), (2, &Answer::Text("7".into()), 0));
     }
 }

@@ -98,7 +98,7 @@ impl Story {
         });
         call.end(&result);
         if let Err(message) = result {
-            panic!("{message}");
+            panic!("{}", crate::support::ci_log::inert(&message));
         }
     }
 }

@@ -93,7 +93,7 @@ impl FailedRun {
     /// Saves the run in the corpus, shrinks it and saves it again. Returns the line that names the file.
     fn shrink_and_keep(&mut self, settings: &Settings, lines: &mut Vec<String>) -> String {
         let mut finding = SavedRun::new(self.outcome.clone(), self.request.overrides.clone());
-        let path = settings.corpus.join(finding.file_name());
+        let path = finding.path_in(&settings.corpus);
         let save = |finding: &SavedRun, rate| write_atomically(&path, &finding.text_with_rate(rate)?);
         let mut saved = save(&finding, Reproduction::default());
         if self.outcome.verdict.is_failure() {

@@ -77,7 +77,7 @@ impl StoryTest {
             }
             Err(StdoutClosed) => "the test could not run: a pipe was closed".to_owned(),
         };
-        panic!("{message}");
+        panic!("{}", crate::support::ci_log::inert(&message));
     }
 
     /// Returns the message of the first failure, if there is one.

@@ -99,7 +99,12 @@ fn rehearse(story: &Story, pool: &mut Pool, tally: &mut StoryTally) -> Result<()
     let outcome = pool.run_all(vec![rehearsal::request(story)])?.remove(0);
     tally.rehearsal = RehearsalSummary::of(&outcome, crate::report::titles);
     if std::env::var_os(SHOW_REHEARSAL).is_some() || tally.needs_rehearsal() {
-        print!("{}", anstream::adapter::strip_str(&crate::report::transcript(&outcome)));
+        print!(
+            "{}",
+            anstream::adapter::strip_str(&crate::support::ci_log::inert(&crate::report::transcript(
+                &outcome
+            )))
+        );
     }
     Ok(())
 }

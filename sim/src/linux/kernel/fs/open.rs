@@ -178,7 +178,7 @@ impl Caller<'_> {
                     if has_content { files.lower.open(origin)? } else { Content::Bytes(Vec::new()) };
                 Backing::Lower(Rc::new(LowerFile { origin: origin.clone(), status, content }))
             }
-            _ => match files.copy_up(place)? {
+            _ => match record_source(files.copy_up(place)?)? {
                 number if disks::number_at(&place.path) == Ok(number) => {
                     let open = Change::Open(place.path.clone().into(), disk_options(status.is_regular()));
                     self.backing(disks::request(Request::Change(open)).await?)?
@@ -245,4 +245,12 @@ impl Caller<'_> {
         files.fifos.borrow_mut().insert(fifo.status.id(), Rc::downgrade(&channel));
         Ok(channel)
     }
+}
+
+/// Records the host file of which this inode is a copy, since a program is about to see it. Returns the same number.
+fn record_source(number: u64) -> Result<u64> {
+    if let Some(source) = disks::with_disk_of(number, |disk| disk.unopened.remove(&number))? {
+        source.note_opened();
+    }
+    Ok(number)
 }

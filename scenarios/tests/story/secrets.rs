@@ -1,0 +1,187 @@
+//! A secret that the user did not choose to share is in no file of the project, and in no output.
+#![cfg(feature = "containers")]
+
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+use stormglass::sim::process::check_tracing;
+use tempfile::TempDir;
+
+use crate::Ran;
+
+/// Every secret contains this text, and the variable that nothing reads is named after it.
+const MARKER: &str = "M4RKER";
+
+/// The files in which the test plants the secrets.
+const PLANTED: [&str; 3] = [".env", ".git/config", "data/unread.txt"];
+
+/// It reads the secrets, prints those that it was given, and fails.
+const SCRIPT: &str = r#"cat .git/config data/read.txt >/dev/null; . ./.env; read -r line
+echo "fatal: $GIVEN $FROM_SHELL $ARGUMENT $1 ##[error]" >&2; test -n "$API_KEY" && exit 3"#;
+
+const STORY: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n\
+    files = { '.env' = '.env', '.git/config' = '.git/config', data = 'data' }\n[faults]\nkinds = []";
+
+const COMPOSE: &str = "services:
+  c:
+    image: oci:box
+    command: /bin/sh c.sh ${IN_DOTENV}
+    working_dir: /app
+    environment: [FROM_SHELL, 'ARGUMENT=${IN_DOTENV}']
+    volumes: ['.:/app:ro', '/usr:/usr:ro', '/bin:/bin:ro', '/lib:/lib:ro', '/lib64:/lib64:ro']
+";
+
+struct Machine {
+    top: TempDir,
+    project: PathBuf,
+}
+
+impl Machine {
+    /// Creates a repository in which git tracks all files but `.env`.
+    fn new() -> Machine {
+        let top = tempfile::tempdir().unwrap();
+        let machine = Machine { project: top.path().join("project"), top };
+        machine.write(".gitignore", ".env\n");
+        machine.write(".env", &format!("API_KEY={MARKER}-of-dotenv\nIN_DOTENV={MARKER}-for-compose\n"));
+        machine.write("data/unread.txt", &format!("{MARKER}-of-an-unread-file"));
+        machine.write("data/read.txt", "tracked and read");
+        machine.write("c.sh", SCRIPT);
+        machine.write("s.toml", STORY);
+        machine.write("compose.yaml", COMPOSE);
+        machine.write("app.toml", "compose = 'compose.yaml'\n[[client]]\nname = 'c'\n[faults]\nkinds = []");
+        let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+        let config = json!({ "os": "linux", "architecture": architecture, "rootfs": { "diff_ids": [] } });
+        let manifest = json!({ "config": machine.blob(&config), "layers": [] });
+        machine.write("box/index.json", &json!({ "manifests": [machine.blob(&manifest)] }).to_string());
+        let header = format!("AUTHORIZATION: basic {MARKER}-of-git");
+        for words in [&["init", "-q"][..], &["config", "http.extraheader", &header], &["add", "-A"]] {
+            machine.run(Command::new("git").args(words)).has(0, &[]);
+        }
+        machine
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        let path = self.project.join(name);
+        fs::create_dir_all(path.parent().unwrap()).and_then(|()| fs::write(path, text)).unwrap();
+    }
+
+    fn blob(&self, content: &Value) -> Value {
+        self.write("blob", &content.to_string());
+        let digest = self.run(Command::new("sha256sum").arg("blob")).stdout[..64].to_owned();
+        self.write(&format!("box/blobs/sha256/{digest}"), &content.to_string());
+        json!({ "digest": format!("sha256:{digest}") })
+    }
+
+    /// Runs a command as a job of GitHub Actions, with a secret on its standard input, and searches its output.
+    #[track_caller]
+    fn run(&self, command: &mut Command) -> Ran {
+        command.current_dir(&self.project).env("STORMGLASS_CACHE", self.top.path().join("cache"));
+        command.env("GITHUB_ACTIONS", "true").env("GITHUB_STEP_SUMMARY", self.project.join("summary.md"));
+        command.env("FROM_SHELL", format!("{MARKER}-of-the-shell")).env(format!("UNREAD_{MARKER}"), "1234");
+        let mut child =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        // Most commands do not read it.
+        _ = writeln!(child.stdin.take().unwrap(), "{MARKER}-of-stdin");
+        let output = child.wait_with_output().unwrap();
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        let text = format!("{stdout}{}", String::from_utf8_lossy(&output.stderr));
+        assert!(!text.contains(MARKER) && !text.contains("##["), "{text}");
+        Ran { code: output.status.code(), stdout, text }
+    }
+
+    #[track_caller]
+    fn stormglass(&self, line: &str) -> Ran {
+        self.run(Command::new(env!("CARGO_BIN_EXE_stormglass")).args(line.split(' ')))
+    }
+
+    /// Returns the files of the project that contain a text.
+    fn files_with(&self, text: &str) -> Vec<String> {
+        let mut found = Vec::new();
+        search(&self.project, text.as_bytes(), &mut found);
+        let name = |path: PathBuf| path.strip_prefix(&self.project).unwrap().display().to_string();
+        let mut names = Vec::from_iter(found.into_iter().map(name));
+        names.sort();
+        names
+    }
+}
+
+fn search(path: &Path, text: &[u8], found: &mut Vec<PathBuf>) {
+    if path.is_dir() {
+        fs::read_dir(path).unwrap().for_each(|entry| search(&entry.unwrap().path(), text, found));
+    } else if fs::read(path).unwrap().split(|byte| *byte == text[0]).any(|rest| rest.starts_with(&text[1..]))
+    {
+        found.push(path.to_owned());
+    }
+}
+
+fn reports(name: &str) -> String {
+    format!("--from 1 --seeds 1 --jobs 1 --junit {name}.xml --markdown {name}.md --html {name}-pages")
+}
+
+fn can_run() -> bool {
+    check_tracing().inspect_err(|why| _ = writeln!(std::io::stderr(), "SKIPPED: {why}")).is_ok()
+}
+
+#[test]
+fn no_secret_is_left_in_the_project_or_printed() {
+    if !can_run() {
+        return;
+    }
+    let machine = Machine::new();
+    for story in ["s", "app"] {
+        let fuzz = format!("fuzz {story}.toml {} --json {story}.json", reports(story));
+        machine.stormglass(&fuzz).has(1, &["exit code 3", "may be private", "/.env"]);
+        let finding = format!("findings/{story}.toml-1.json");
+        let replay = format!("replay {finding} --logs --html {story}.html");
+        machine.stormglass(&replay).has(1, &["the failure of the finding was reproduced"]);
+        machine.stormglass(&format!("shrink {finding} --budget 2")).has(1, &[]);
+    }
+    assert!(machine.files_with("${FROM_SHELL}").contains(&"app.xml".to_owned()));
+
+    let exec =
+        format!("exec {} --shrink-time 1s --env GIVEN={MARKER}-of-env --env FROM_SHELL", reports("exec"));
+    machine
+        .stormglass(&format!("{exec} -- sh c.sh"))
+        .has(1, &["fatal: ${GIVEN} ${FROM_SHELL}", "--env=GIVEN "]);
+    let json = machine.stormglass(&format!("{exec} --json -- sh c.sh")).has(1, &[]).stdout;
+    let json: Value = serde_json::Deserializer::from_str(&json).into_iter().next().unwrap().unwrap();
+    let finding = json["kinds"][0]["finding"].as_str().unwrap();
+    machine.stormglass(&format!("replay {finding}")).has(1, &["was reproduced", "fatal: ${GIVEN}"]);
+
+    let mut rust_test = Command::new(std::env::current_exe().unwrap());
+    rust_test.args(["--ignored", "a_coin_decides"]).env_remove("STORMGLASS_SEED");
+    machine.run(&mut rust_test).has(101, &["stormglass-corpus/"]);
+
+    assert_eq!(machine.files_with(MARKER), PLANTED);
+    assert_eq!(machine.files_with("tracked and read").len(), 2, "a file that git tracks is recorded once");
+}
+
+#[test]
+fn another_machine_names_what_it_lacks_and_a_bundle_has_it() {
+    if !can_run() {
+        return;
+    }
+    let machine = Machine::new();
+    machine.stormglass("fuzz s.toml --from 1 --seeds 1 --jobs 1").has(1, &[]);
+    machine.stormglass("bundle findings/s.toml-1.json -o ../s.bundle").has(0, &["private   ", "/.env"]);
+    let other = Machine::new();
+    fs::rename(machine.project.join("findings"), other.project.join("findings")).unwrap();
+    fs::rename(machine.top.path().join("s.bundle"), other.project.join("s.bundle")).unwrap();
+    drop(machine);
+
+    // The checkout has private files of its own.
+    let replay = "replay findings/s.toml-1.json --inputs recorded";
+    other.stormglass(replay).has(1, &["lacks the finding's private inputs", "/.env", "was reproduced"]);
+    other.write(".env", "API_KEY=");
+    other.stormglass(replay).has(3, &["undecided: without its private inputs"]);
+    fs::remove_file(other.project.join(".env")).unwrap();
+    fs::remove_dir_all(other.project.join("data")).unwrap();
+    other.stormglass(replay).has(3, &["/.env"]);
+    other.stormglass("replay s.bundle").has(1, &["was reproduced"]);
+    other.stormglass("shrink s.bundle --budget 2").has(1, &[]);
+    fs::remove_file(other.project.join("s.bundle")).unwrap();
+    assert_eq!(other.files_with(MARKER), [".git/config"]);
+}
