@@ -87,6 +87,7 @@ fn cluster(world: World, protocol: &protocol::Config, link: LinkConfig) -> Vec<(
         let door = ProposalQueue::new();
         let config = server::Config {
             door: door.clone(),
+            trusts_empty_directory: true,
             patience: Duration::from_secs(1),
             ..server::Config::new(protocol, peers.clone(), Counter::default)
         };

@@ -79,6 +79,12 @@ fn run(files: Vec<String>) -> Result<String, Box<dyn std::error::Error>> {
     };
     let config =
         coordinator::Config { address: address.clone(), store: Some(store), ..coordinator::Config::new(job) };
+    // Without a token, any user of this machine could join the job.
+    real::require_token(&format!(
+        "{:x}{:x}",
+        stormglass_sim::rand::random_u64(),
+        stormglass_sim::rand::random_u64()
+    ));
     real::block_on(async move {
         for number in 0..2 {
             let config = worker::Config {

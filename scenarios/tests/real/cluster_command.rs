@@ -86,6 +86,13 @@ fn a_cluster_that_loses_data_is_not_linearizable() {
 }
 
 #[test]
+fn a_replicated_system_survives_a_lost_directory() {
+    let refusing = ["raft", "kvraft", "paxos", "zookeeper", "spanner", "chardonnay", "dynamodb"];
+    let lines = refusing.map(|system| format!("{system} --time 6s --kill-every 3s --lose-data"));
+    clusters(0, &lines.each_ref().map(|line| (&**line, "refuses to start without its data")));
+}
+
+#[test]
 fn a_job_survives_a_killed_coordinator_and_killed_workers() {
     let folder = tempfile::tempdir().unwrap();
     // By default, the kills are 50 ms apart, which is far less than the job takes.

@@ -259,6 +259,7 @@ fn a_raft_directory_belongs_to_one_server() {
     let folder = tempfile::tempdir().unwrap();
     let address = free_address();
     let peers = format!("--peers 1={address},2={}", free_address());
+    let _second = Process::start(folder.path(), &format!("serve raft --id 2 {peers} --data second --join"));
     let line = |address: &str, more: &str| {
         format!("serve raft --id 1 --listen {address} {peers} --data data --voters 1 {more}")
     };

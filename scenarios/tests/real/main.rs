@@ -10,6 +10,7 @@ mod cluster_command;
 mod errors;
 mod killed;
 mod kvraft;
+mod lost_data;
 mod mapreduce;
 mod oracles;
 mod processes;

@@ -11,6 +11,9 @@ use std::time::Duration;
 /// Number of polls after which a test fails: they take a minute.
 const MAX_POLLS: u32 = 6000;
 
+/// The token of the MapReduce jobs whose workers the test starts itself.
+const TOKEN: &str = "of-the-tests";
+
 /// Polls until `ask` returns a value, and fails after a minute. `what` is what the test waits for.
 #[track_caller]
 #[expect(clippy::disallowed_methods, reason = "waits for other processes, outside every world")]
@@ -73,6 +76,10 @@ impl Process {
         let child = command
             .args(line.split_whitespace())
             .current_dir(folder)
+            .env(
+                "STORMGLASS_JOB_TOKEN",
+                if line.contains("--listen") || line.contains("--join") { TOKEN } else { "" },
+            )
             .env_remove("CARGO")
             .env_remove("CLICOLOR_FORCE")
             .stdin(Stdio::null())

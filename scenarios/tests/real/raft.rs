@@ -124,3 +124,13 @@ fn members_are_added_and_removed() {
     client("transfer").code(0).stdout("done");
     client("read --lease").code(0).stdout("a\nb\nc\nd\n");
 }
+
+#[test]
+fn a_load_replaces_no_history() {
+    let folder = tempfile::tempdir().unwrap();
+    let own = r#"{"client":0,"op":"put","key":"x","value":1,"call":10,"return":20}"#;
+    std::fs::write(folder.path().join("own.jsonl"), own).unwrap();
+    let line = format!("client raft --servers {} load --history own.jsonl", free_address());
+    Process::start(folder.path(), &line).wait().code(64).stderr("the file exists, and is not replaced");
+    assert_eq!(std::fs::read_to_string(folder.path().join("own.jsonl")).unwrap(), own);
+}

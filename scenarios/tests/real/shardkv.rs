@@ -269,7 +269,7 @@ fn a_missing_answer_is_explained() {
         Process::start(folder.path(), &line)
     };
     group(&format!("--peers 1={alone},2={alone}")).wait().code(64).stderr("two servers have the address");
-    let lost = group(&format!("--peers 1={alone}"));
+    let lost = group(&format!("--peers 1={alone} --joined-early"));
     let output = until("a server that answers", || {
         let output = ask(at, &format!("join 9={alone}"));
         (!output.out.contains("no server of a group answers")).then_some(output)

@@ -1,6 +1,7 @@
 //! What the built-in systems of Stormglass share. Users depend on `stormglass-systems`, which re-exports the stable
 //! part of it.
 
+pub mod admission;
 pub mod bugs;
 pub mod channels;
 pub mod encoding;

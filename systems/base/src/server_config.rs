@@ -7,7 +7,7 @@ use crate::probe::{Ghost, Probe};
 
 /// What a server needs to run, for a system with the bugs `B` and the observer `G`.
 pub struct ServerConfig<B, G: Ghost> {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Planted bugs.
     pub bugs: Bugs<B>,
@@ -16,9 +16,9 @@ pub struct ServerConfig<B, G: Ghost> {
 }
 
 impl<B: Known, G: Ghost> Default for ServerConfig<B, G> {
-    /// Port 7000 on all interfaces, without bugs and observer.
+    /// Port 7000, without bugs and observer.
     fn default() -> Self {
-        ServerConfig { address: "0.0.0.0:7000".into(), bugs: Bugs::NONE, probe: Probe::disabled() }
+        ServerConfig { address: ":7000".into(), bugs: Bugs::NONE, probe: Probe::disabled() }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The errors with which a durable server ends.
 
 use std::io;
+use std::path::PathBuf;
 
 use crate::storage::log::LogError;
 
@@ -10,6 +11,16 @@ pub enum ServerError {
     /// The log failed. Every reply that was sent is on disk; a restarted server reads it.
     #[error("the server stops because its log failed: {0}")]
     Log(#[from] LogError),
+    /// The server has been part of its cluster, and no longer has its log. See [`admission`](crate::admission).
+    #[error(
+        "{} has no data, but this server is a member of a cluster that exists already, and would lose acknowledged \
+         writes without its log; start it with the directory that it had",
+        directory.display()
+    )]
+    LostState {
+        /// The directory in which the log is missing.
+        directory: PathBuf,
+    },
     /// The port failed.
     #[error("the server stops because it cannot serve at {address}: {source}")]
     Port {

@@ -39,8 +39,8 @@
 //!
 //! * **Servers restart.** The papers assume that a server that fails stops forever. Here updates are on disk before another
 //!   server or client learns of them. So a server that is back before the master misses it goes on in its place, as after a
-//!   pause. Later it is a new one, and joins at the tail. A server that has lost its disk must stay away until then: it would
-//!   answer as if there were no objects.
+//!   pause. Later it is a new one, and joins at the tail. A server that has lost its disk would answer as if there were
+//!   no objects, so [`admission`] keeps it away until then.
 //! * **A new tail takes over at once**, not when it has everything: it has copied the objects before it joins. Until it has
 //!   fetched the last updates, some 0.3 s, queries are refused and updates wait; 1.5 s longer if it fails just then.
 //! * **Suspicion may be wrong.** The papers' master knows who has failed. Here a server may be cut off from the master only.
@@ -63,6 +63,7 @@
 //! * A link between two neighbours that is cut while both reach the master: updates wait until it is back.
 //! * Removing clients: servers keep the number of the last update of each client forever.
 
+pub mod admission;
 pub mod bugs;
 pub mod client;
 pub mod master;

@@ -23,7 +23,7 @@ pub use stormglass_base::server_error::ServerError;
 /// The configuration of the master.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The number of servers. The first chain has all of them.
     pub servers: u32,
@@ -38,10 +38,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, three servers, directory `chain`, a compaction after 1 MiB.
+    /// Port 7000, three servers, directory `chain`, a compaction after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             servers: 3,
             directory: "chain".into(),
             compact_after: 1 << 20,

@@ -115,4 +115,6 @@ pub struct Heartbeat {
     pub epoch: u64,
     /// Whether it has fetched the updates that it lacked. Outside of the chain it can then join, and a new tail answers.
     pub is_ready: bool,
+    /// Whether it has any update. A server forgets the epoch when it restarts, so this tells a new master that it is late.
+    pub has_updates: bool,
 }

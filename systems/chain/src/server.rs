@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
+use stormglass_base::admission;
 use stormglass_base::pieces::{self, Long, PIECE, Pieces};
 use stormglass_base::requests;
 use stormglass_base::retry::Retry;
@@ -46,7 +47,7 @@ const WAIT: Duration = Duration::from_secs(2);
 /// The configuration of a server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index among the servers.
     pub index: u32,
@@ -71,10 +72,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, directory `chain`, a compaction after 1 MiB.
+    /// Port 7000, directory `chain`, a compaction after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             index: 0,
             servers: Vec::new(),
             master: "master:7000".into(),
@@ -98,6 +99,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let address = config.address.clone();
         let mut server =
             Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        admission::answer(&mut server, &config.directory);
         let state = protocol::Server::new(config.index, config.is_apportioned, config.bugs);
         let state = Rc::new(RefCell::new(state));
         let (journal, writer) =

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
+use stormglass_base::admission;
 use stormglass_base::requests;
 use stormglass_base::retry::{Backoff, Retry, Tries};
 use stormglass_base::storage::journal::{self, Journal};
@@ -33,7 +34,7 @@ requests! {
 /// The configuration of a server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The addresses of all servers, in the same order everywhere.
     pub servers: Vec<String>,
@@ -50,11 +51,11 @@ pub struct Config {
 }
 
 impl Config {
-    /// Returns the default settings of a server: port 7000 on all interfaces, epochs of 10 ms, as in the paper, and the directory
+    /// Returns the default settings of a server: port 7000, epochs of 10 ms, as in the paper, and the directory
     /// `epochs`.
     pub fn new(index: usize, servers: Vec<String>) -> Config {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             servers,
             index,
             period: Duration::from_millis(10),
@@ -74,6 +75,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let address = config.address.clone();
         let mut server =
             Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        admission::answer(&mut server, &config.directory);
         let counter = Rc::new(RefCell::new(Counter::default()));
         let (journal, writer) = journal::open(Place::new(&config.directory, 1 << 16), &counter).await?;
         let found = counter.borrow().stored();

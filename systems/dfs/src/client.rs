@@ -9,6 +9,7 @@ use std::time::Duration;
 use stormglass_base::objects::{Change, Update};
 use stormglass_base::requests;
 use stormglass_base::retry::{self, Retry, Unanswered};
+use stormglass_sim::net::lookup_host;
 use stormglass_sim::net::rpc::Server;
 use stormglass_sim::rand::random_u64;
 use stormglass_sim::task::{JoinHandle, spawn};
@@ -77,7 +78,7 @@ impl Client {
         if known.is_some() {
             return known;
         }
-        let (port, listening) = listen(self.state.clone()).await.ok()?;
+        let (port, listening) = listen(&self.server, self.state.clone()).await.ok()?;
         *self.callbacks.borrow_mut() = Some((port, listening));
         Some(port)
     }
@@ -183,8 +184,9 @@ impl Drop for Client {
 }
 
 /// Listens for broken promises. Returns the port.
-async fn listen(state: Rc<RefCell<Copies>>) -> io::Result<(u16, JoinHandle<()>)> {
-    let mut server = Server::bind("0.0.0.0:0").await?;
+async fn listen(file_server: &str, state: Rc<RefCell<Copies>>) -> io::Result<(u16, JoinHandle<()>)> {
+    let is_local = lookup_host(file_server).await?.all(|address| address.ip().is_loopback());
+    let mut server = Server::bind(if is_local { ":0" } else { "0.0.0.0:0" }).await?;
     let port = server.local_addr().port();
     server.on(move |_, BreakPromise { path, number }| {
         let mut state = state.borrow_mut();

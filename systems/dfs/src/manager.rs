@@ -24,7 +24,7 @@ requests! {
 /// The configuration of the manager.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The addresses of the nodes, by their numbers.
     pub nodes: Vec<String>,

@@ -25,7 +25,7 @@ requests! { Restrict -> Option<Cells>; }
 /// The configuration of a node.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address of the manager.
     pub manager: String,

@@ -42,7 +42,7 @@ requests! {
 /// The configuration of a node. The three numbers N, R and W are the same at all nodes.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address by which the others reach it. It is also its name.
     pub name: String,
@@ -70,11 +70,11 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, no seeds, (N, R, W) = (3, 2, 2) as in the paper, 200 ms for an answer, a period of one
+    /// Port 7000, no seeds, (N, R, W) = (3, 2, 2) as in the paper, 200 ms for an answer, a period of one
     /// second, directory `dynamo`, a compaction after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             name: "127.0.0.1:7000".into(),
             seeds: Vec::new(),
             replicas: 3,

@@ -19,7 +19,7 @@ requests! { Replenish -> u64; }
 /// The configuration of the server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The provisioned throughput of the table.
     pub provisioned: Rate,
@@ -30,10 +30,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, 1000 consistent reads or writes per second.
+    /// Port 7000, 1000 consistent reads or writes per second.
     fn default() -> Self {
         let provisioned = Rate { tokens: 2000, burst: 1 };
-        Config { address: "0.0.0.0:7000".into(), provisioned, bugs: Bugs::NONE, probe: Probe::disabled() }
+        Config { address: ":7000".into(), provisioned, bugs: Bugs::NONE, probe: Probe::disabled() }
     }
 }
 

@@ -31,7 +31,7 @@ requests! {
 /// The configuration of a router.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index among the routers, from 1.
     pub index: u32,
@@ -50,13 +50,13 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, 2 s for a request to a group, a scan each second.
+    /// Port 7000, 2 s for a request to a group, a scan each second.
     fn default() -> Self {
         let backoff = Backoff { first: Duration::from_millis(20), most: Duration::from_millis(200) };
         let retry =
             Retry { reply: Duration::from_millis(300), backoff, patience: Some(Duration::from_secs(2)) };
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             index: 1,
             metadata: Vec::new(),
             storage: Vec::new(),

@@ -49,7 +49,7 @@ requests! {
 /// The configuration of a machine.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index in `machines`.
     pub index: u32,
@@ -80,11 +80,11 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, a configuration service at `config1:7000`, eight regions with two replicas, leases of
+    /// Port 7000, a configuration service at `config1:7000`, eight regions with two replicas, leases of
     /// 200 ms, directory `farm`, a new image after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             index: 0,
             machines: Vec::new(),
             config_service: vec!["config1:7000".into()],

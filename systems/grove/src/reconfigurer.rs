@@ -59,10 +59,11 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Infallible> {
         loop {
             sleep(PAUSE.draw(tries)).await;
             let Some(current) = reconfigurer.ask(&GetConfig).await else { continue };
-            let next = next_servers(&current, &reconfigurer.alive().await).map(|next| (current.epoch, next));
+            let alive = reconfigurer.alive().await;
+            let next = next_servers(&current, &alive).map(|next| (current.epoch, next));
             // One lost message does not change the configuration.
             if let Some((_, servers)) = next.clone().filter(|_| next == wanted) {
-                let is_done = reconfigurer.replace(&current, servers).await.is_some();
+                let is_done = reconfigurer.replace(&current, servers, &alive).await.is_some();
                 tries = if is_done { 1 } else { tries + 1 };
             }
             wanted = next;
@@ -77,12 +78,17 @@ struct Reconfigurer {
 
 impl Reconfigurer {
     /// Replaces the configuration. Returns `None` if a step fails: the next attempt begins again.
-    async fn replace(&mut self, current: &Servers, servers: Vec<u32>) -> Option<()> {
+    async fn replace(
+        &mut self,
+        current: &Servers,
+        servers: Vec<u32>,
+        alive: &BTreeMap<u32, Status>,
+    ) -> Option<()> {
         let (epoch, old) = self.ask(&ReserveEpochAndGetConfig).await?;
         if old != *current {
             return None;
         }
-        let state = self.state_of(&old, epoch, &servers).await?;
+        let state = self.state_of(&old, epoch, alive).await?;
         let config = Servers { epoch, servers };
         let begun =
             join_all(config.servers.iter().map(|server| self.set_state(*server, &config, &state))).await;
@@ -104,12 +110,13 @@ impl Reconfigurer {
     }
 
     /// Seals one of the old servers that answer, and returns its state. Any has all that is committed.
-    async fn state_of(&self, old: &Servers, epoch: u64, alive: &[u32]) -> Option<State> {
+    async fn state_of(&self, old: &Servers, epoch: u64, alive: &BTreeMap<u32, Status>) -> Option<State> {
         if old.servers.is_empty() {
             return Some(State::default());
         }
-        let mut sources: Vec<u32> =
-            old.servers.iter().copied().filter(|server| alive.contains(server)).collect();
+        // A server in an earlier epoch has lost its disk, and may since have received an outdated state.
+        let has_state = |server: &u32| alive.get(server).is_some_and(|status| status.epoch >= old.epoch);
+        let mut sources: Vec<u32> = old.servers.iter().copied().filter(has_state).collect();
         let mut found = None;
         while !sources.is_empty() && (found.is_none() || self.config.bugs.has(Bug::SealsAll)) {
             let source = sources.swap_remove(below(sources.len() as u64) as usize);

@@ -51,7 +51,7 @@ const WAIT: Duration = Duration::from_secs(2);
 /// The configuration of a server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index among the servers.
     pub index: u32,
@@ -74,10 +74,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, a configuration service at `config1:7000`, directory `grove`, a compaction after 1 MiB.
+    /// Port 7000, a configuration service at `config1:7000`, directory `grove`, a compaction after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             index: 0,
             servers: Vec::new(),
             config_service: vec!["config1:7000".into()],

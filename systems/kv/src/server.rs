@@ -27,7 +27,7 @@ requests! {
 /// The configuration of a server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Whether the data survives a crash.
     pub storage: Storage,
@@ -46,7 +46,7 @@ pub struct Config {
 impl Default for Config {
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             storage: Storage::Volatile,
             queue: 1024,
             group: 128,

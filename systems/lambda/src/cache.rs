@@ -21,7 +21,7 @@ requests! {
 /// The configuration of a cache node.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The number of bytes that it keeps.
     pub capacity: usize,
@@ -30,9 +30,9 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, 256 MiB.
+    /// Port 7000, 256 MiB.
     fn default() -> Self {
-        Config { address: "0.0.0.0:7000".into(), capacity: 256 << 20, outgoing: Outgoing::default() }
+        Config { address: ":7000".into(), capacity: 256 << 20, outgoing: Outgoing::default() }
     }
 }
 

@@ -39,7 +39,7 @@ requests! {
 /// The configuration of the origin.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The directory of its log, created if necessary.
     pub directory: PathBuf,
@@ -56,11 +56,11 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, directory `lambda`, a compaction after 1 MiB, a new root each hour, deletion after another
+    /// Port 7000, directory `lambda`, a compaction after 1 MiB, a new root each hour, deletion after another
     /// hour.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             directory: "lambda".into(),
             compact_after: 1 << 20,
             collect_every: Duration::from_secs(3600),

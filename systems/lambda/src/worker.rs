@@ -21,7 +21,7 @@ requests! { Invoke -> Result<Invoked, Failure>; }
 /// The configuration of a worker.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address of the origin.
     pub origin: String,
@@ -44,11 +44,11 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, an origin at "origin:7000", no cache nodes, 64 MiB, 16 requests at the same time, 50 ms for
+    /// Port 7000, an origin at "origin:7000", no cache nodes, 64 MiB, 16 requests at the same time, 50 ms for
     /// a cache node, 5 s for the origin.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             origin: "origin:7000".into(),
             caches: Vec::new(),
             capacity: 64 << 20,

@@ -42,7 +42,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The configuration of a database.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address of the master; `None` if this is the master.
     pub master: Option<String>,
@@ -65,11 +65,11 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// A master without caches, at port 7000 on all interfaces. It keeps 10,000 commits, and sends 200 in a
+    /// A master without caches, at port 7000. It keeps 10,000 commits, and sends 200 in a
     /// message. Its directory is `memcache`, and its log is compacted after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             master: None,
             region: 0,
             caches: Region::default(),

@@ -29,7 +29,7 @@ requests! {
 /// The configuration of a memcached server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address by which the others reach it.
     pub name: String,
@@ -42,9 +42,9 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces.
+    /// Port 7000.
     fn default() -> Self {
-        let (address, name) = ("0.0.0.0:7000".into(), "127.0.0.1:7000".into());
+        let (address, name) = (":7000".into(), "127.0.0.1:7000".into());
         Config { address, name, limits: Limits::default(), bugs: Bugs::NONE, probe: Probe::disabled() }
     }
 }

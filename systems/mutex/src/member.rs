@@ -33,7 +33,7 @@ const WAIT: Duration = Duration::from_millis(500);
 /// The configuration of a member.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index among the members.
     pub member: u32,
@@ -52,10 +52,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, a token ring without other members, a lease of half a second.
+    /// Port 7000, a token ring without other members, a lease of half a second.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             member: 0,
             members: Vec::new(),
             algorithm: Algorithm::RingBully,

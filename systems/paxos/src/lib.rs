@@ -48,7 +48,8 @@
 //!   this for a shorter time, since clocks drift, and answers reads without a message. A restarted server does not know
 //!   what it has granted, and refuses others for as long. If a server that was cut off returns with a higher ballot, the
 //!   leader begins a new one; the paper's leader does so from time to time.
-//! * Section 5.1 of the same paper lets a server that has lost its disk return after a while. Here it must not.
+//! * Section 5.1 of the same paper lets a server that has lost its disk return after a while. Here it must not, and
+//!   `stormglass serve` refuses to start it.
 //!
 //! # What is left out
 //!

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
+use stormglass_base::admission;
 use stormglass_base::requests;
 use stormglass_base::retry::Backoff;
 use stormglass_base::rsm::{Log, ReadProof, Refusal, StateMachine, SubmitError};
@@ -38,7 +39,7 @@ requests! {
 /// The configuration of a server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The addresses of all servers. The server's own is not used.
     pub peers: BTreeMap<ServerId, String>,
@@ -57,11 +58,11 @@ pub struct Config {
 }
 
 impl Config {
-    /// Returns the default settings of server `id`: port 7000 on all interfaces, directory `paxos`, a compaction after
+    /// Returns the default settings of server `id`: port 7000, directory `paxos`, a compaction after
     /// 1 MiB, a heartbeat every 100 ms, a back-off of 50 ms up to 1 s.
     pub fn new(id: ServerId, peers: BTreeMap<ServerId, String>) -> Config {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             protocol: protocol::Config::new(id, peers.keys().copied().collect()),
             peers,
             directory: "paxos".into(),
@@ -105,6 +106,7 @@ async fn replicate(
 ) -> Result<(), ServerError> {
     let (address, started) = (config.address.clone(), Instant::now());
     let mut server = Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+    admission::answer(&mut server, &config.directory);
     let state = Rc::new(RefCell::new(Paxos::new(config.protocol.clone())));
     let (journal, writer) =
         journal::open(Place::new(&config.directory, config.compact_after), &state).await?;

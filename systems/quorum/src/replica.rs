@@ -43,7 +43,7 @@ requests! {
 /// The configuration of a replica.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address by which the others reach it.
     pub name: String,
@@ -64,11 +64,11 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, no peers, an exchange five times a second, 1,000 changes for others, directory `quorum`, a
+    /// Port 7000, no peers, an exchange five times a second, 1,000 changes for others, directory `quorum`, a
     /// compaction after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             name: "127.0.0.1:7000".into(),
             peers: Vec::new(),
             pause: Duration::from_millis(200),

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use stormglass_base::admission::{PAUSE, REPLY};
 use stormglass_base::requests;
 use stormglass_sim::net::rpc;
 use stormglass_sim::time::{Instant, sleep};
@@ -78,6 +79,11 @@ pub fn serve(peers: BTreeMap<ServerId, String>) -> Serve {
         server.on(move |_, order: Order| {
             let (queue, peers) = (queue.clone(), peers.clone());
             async move {
+                if let Some(id) = silent_voter(&queue, &peers, &order).await {
+                    return Obeyed::Refused(format!(
+                        "server {id} does not answer: start it before it becomes a voter"
+                    ));
+                }
                 match execute(&queue, order).await {
                     Ok(index) => Obeyed::Done(index),
                     Err(SubmitError::Unknown) => Obeyed::Unknown,
@@ -90,6 +96,28 @@ pub fn serve(peers: BTreeMap<ServerId, String>) -> Serve {
             }
         });
     })
+}
+
+/// Returns a server that `order` would make a voter although it is not running. It would never be admitted, because a
+/// voter without state is taken for one that has lost it.
+async fn silent_voter(
+    queue: &ProposalQueue,
+    peers: &BTreeMap<ServerId, String>,
+    order: &Order,
+) -> Option<ServerId> {
+    let Order::Replace(voters) = order else { return None };
+    let status = queue.status().filter(|status| status.leads)?;
+    let deadline = Instant::now() + REPLY;
+    for id in voters.difference(&status.configuration.voters) {
+        let Some(address) = peers.get(id) else { return Some(*id) };
+        while !matches!(rpc::call(address, &Inspect, REPLY).await, Ok(Some(_))) {
+            if Instant::now() >= deadline {
+                return Some(*id);
+            }
+            sleep(PAUSE).await;
+        }
+    }
+    None
 }
 
 async fn execute(queue: &ProposalQueue, order: Order) -> Result<Index, SubmitError> {

@@ -34,7 +34,8 @@
 //!
 //! # Limits
 //!
-//! * A server that has lost its disk may vote twice in a term. It must rejoin under a new ID.
+//! * A server that has lost its disk [refuses to start](server::Error::LostState) until it is removed and added again.
+//!   It cannot tell that its directory is an old copy, so never restore one server from a backup.
 //! * Malicious servers and corrupted messages are not tolerated.
 
 pub mod admin;

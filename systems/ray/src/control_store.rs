@@ -21,7 +21,7 @@ requests! { Heartbeat -> Members; }
 /// The configuration of the control store.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The time without a heartbeat after which a worker has failed.
     pub patience: Duration,
@@ -30,9 +30,9 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, a second.
+    /// Port 7000, a second.
     fn default() -> Self {
-        Config { address: "0.0.0.0:7000".into(), patience: Duration::from_secs(1), probe: Probe::disabled() }
+        Config { address: ":7000".into(), patience: Duration::from_secs(1), probe: Probe::disabled() }
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) const WAIT: Duration = Duration::from_secs(1);
 /// The configuration of a worker.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address by which the others reach it.
     pub name: String,
@@ -70,7 +70,7 @@ pub struct Config {
 impl Config {
     /// Returns the configuration of a worker at port 7000 that executes two tasks at the same time.
     pub fn new(name: String, control: String, functions: Functions) -> Config {
-        let (address, bugs, probe) = ("0.0.0.0:7000".into(), Bugs::NONE, Probe::disabled());
+        let (address, bugs, probe) = (":7000".into(), Bugs::NONE, Probe::disabled());
         Config { address, name, control, functions, slots: 2, small: 100, work: Duration::ZERO, bugs, probe }
     }
 }

@@ -33,7 +33,7 @@ const WAIT: Duration = Duration::from_secs(2);
 /// The configuration of a branch.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index among the branches.
     pub branch: u32,
@@ -50,10 +50,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, no other branches, 1000 to begin with.
+    /// Port 7000, no other branches, 1000 to begin with.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             branch: 0,
             branches: Vec::new(),
             opening: 1000,

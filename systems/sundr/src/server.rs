@@ -35,7 +35,7 @@ impl Config {
     /// Returns the configuration of an honest server at port 7000 whose log is in the directory `sundr`, and compacted after 64 MiB.
     pub fn new(settings: Settings) -> Config {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             settings,
             directory: "sundr".into(),
             compact_after: 64 << 20,

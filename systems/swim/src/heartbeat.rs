@@ -14,7 +14,7 @@ use crate::protocol::{Detector, Rule};
 /// The configuration of a process.
 #[derive(Clone)]
 pub struct Config<F> {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index among the processes.
     pub index: u32,

@@ -33,7 +33,7 @@ requests! {
 /// The configuration of a member.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address by which the others reach it. It is also its name.
     pub name: String,
@@ -50,10 +50,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, no seeds, directory `swim`.
+    /// Port 7000, no seeds, directory `swim`.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             name: "127.0.0.1:7000".into(),
             seeds: Vec::new(),
             directory: "swim".into(),

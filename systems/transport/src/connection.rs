@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::io;
 use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::rc::Rc;
 
 use bytes::Bytes;
@@ -41,8 +42,12 @@ impl Connection {
     pub async fn connect(server: &str, config: Config) -> io::Result<Connection> {
         let address = lookup_host(server).await?.next();
         let address = address.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no address"))?;
-        let any = if address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
-        let socket = Rc::new(UdpSocket::bind(any).await?);
+        let own: IpAddr = match address.ip() {
+            ip if ip.is_loopback() => ip,
+            IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+            IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+        };
+        let socket = Rc::new(UdpSocket::bind((own, 0)).await?);
         let (request, Settings { epoch, epoch_limit, .. }) = (random_u64(), config.settings);
         let connect = Datagram { connection: 0, content: Content::Connect { request } }.encode();
         for _ in 0..epoch_limit {

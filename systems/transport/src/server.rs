@@ -24,7 +24,7 @@ pub use stormglass_base::server_error::ServerError;
 /// The configuration of a server.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The directory of the log, created if necessary.
     pub directory: PathBuf,
@@ -39,10 +39,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, directory `transport`, a compaction after 1 MiB.
+    /// Port 7000, directory `transport`, a compaction after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             directory: "transport".into(),
             compact_after: 1 << 20,
             settings: Settings::default(),

@@ -33,7 +33,7 @@ requests! {
 /// The configuration of a participant.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index among the participants, which the observer needs.
     pub index: u32,
@@ -52,10 +52,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, directory `twopc`, a compaction after 1 MiB, questions every second.
+    /// Port 7000, directory `twopc`, a compaction after 1 MiB, questions every second.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             index: 0,
             coordinators: Vec::new(),
             directory: "twopc".into(),

@@ -26,7 +26,7 @@ requests! {
 /// The configuration of the disk.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The directory of its log, created if necessary.
     pub directory: PathBuf,
@@ -39,9 +39,9 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, directory `vmft`, a compaction after 1 MiB.
+    /// Port 7000, directory `vmft`, a compaction after 1 MiB.
     fn default() -> Self {
-        let (address, directory) = ("0.0.0.0:7000".into(), "vmft".into());
+        let (address, directory) = (":7000".into(), "vmft".into());
         Config { address, directory, compact_after: 1 << 20, bugs: Bugs::NONE, probe: Probe::disabled() }
     }
 }

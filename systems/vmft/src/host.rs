@@ -34,7 +34,7 @@ const WAIT: Duration = Duration::from_secs(2);
 /// The configuration of a host.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// Its index among the hosts.
     pub index: u32,
@@ -53,10 +53,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, no other hosts, the disk at "disk:7000".
+    /// Port 7000, no other hosts, the disk at "disk:7000".
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             index: 0,
             hosts: Vec::new(),
             disk: "disk:7000".into(),

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
+use stormglass_base::admission;
 use stormglass_base::requests;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
@@ -51,7 +52,7 @@ pub struct Config {
 impl Default for Config {
     /// The only server, port 7000, directory `zookeeper`, a compaction after 1 MiB.
     fn default() -> Self {
-        let (servers, directory) = (vec!["0.0.0.0:7000".into()], "zookeeper".into());
+        let (servers, directory) = (vec![":7000".into()], "zookeeper".into());
         let (bugs, probe) = (Bugs::NONE, Probe::disabled());
         Config { servers, id: 0, directory, compact_after: 1 << 20, keep: 500, bugs, probe }
     }
@@ -69,6 +70,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let address = config.servers[config.id as usize].clone();
         let bound = rpc::Server::bind(&address).await;
         let mut server = bound.map_err(|error| ServerError::port(&address, Err(error)))?;
+        admission::answer(&mut server, &config.directory);
         let state = Rc::new(RefCell::new(Server::new(
             config.id,
             config.servers.len() as u32,

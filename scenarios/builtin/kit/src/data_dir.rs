@@ -3,7 +3,7 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use stormglass_harness::internal::{CommandError, os};
 
@@ -20,15 +20,34 @@ pub struct Owner<'a> {
     pub mark: &'a str,
 }
 
-/// Creates a data directory if it does not exist, and locks it for this process until the returned file is
-/// closed. Two servers in one directory would overwrite each other's log.
-pub fn own(directory: &Path, owner: &Owner<'_>) -> Result<File, CommandError> {
+/// A data directory, which is locked until this is dropped.
+pub struct Owned {
+    _lock: File,
+    mark: PathBuf,
+    was_created: bool,
+}
+
+impl Owned {
+    /// Leaves the place as it was found, if the server has stored nothing. The real directory can then be moved there.
+    pub fn abandon(self) {
+        let Some(directory) = self.mark.parent() else { return };
+        let has_only_mark = fs::read_dir(directory).is_ok_and(|entries| entries.count() == 1);
+        // What cannot be removed does no harm.
+        if has_only_mark && fs::remove_file(&self.mark).is_ok() && self.was_created {
+            _ = fs::remove_dir(directory);
+        }
+    }
+}
+
+/// Creates a data directory if it does not exist, and locks it for this process. Two servers in one directory would overwrite each other's log.
+pub fn own(directory: &Path, owner: &Owner<'_>) -> Result<Owned, CommandError> {
     let shown = directory.display();
     let Owner { system, mark } = owner;
     let wrong = |error: io::Error| CommandError::usage(format!("--data {shown}: {error}"));
     if directory.is_file() {
         return Err(CommandError::usage(format!("--data {shown}: it is a file, not a directory")));
     }
+    let was_created = !directory.exists();
     fs::create_dir_all(directory).map_err(wrong)?;
     let path = directory.join(format!("stormglass-{system}"));
     let empty = fs::read_dir(directory).map_err(wrong)?.next().is_none();
@@ -53,7 +72,7 @@ pub fn own(directory: &Path, owner: &Owner<'_>) -> Result<File, CommandError> {
         file.sync_all().map_err(wrong)?;
         // The mark must be on disk before the log: a directory with a log and no mark is refused.
         os::sync_directory(directory).map_err(wrong)?;
-        return Ok(file);
+        return Ok(Owned { _lock: file, mark: path, was_created });
     }
     let (found, format) = split_format(&text);
     check_format(&format!("--data {shown}"), format)?;
@@ -63,7 +82,7 @@ pub fn own(directory: &Path, owner: &Owner<'_>) -> Result<File, CommandError> {
             format!("--data {shown}: it was created with other flags\n  then: {found}\n  now:  {mark}");
         return Err(CommandError::usage(text));
     }
-    Ok(file)
+    Ok(Owned { _lock: file, mark: path, was_created })
 }
 
 /// Returns the text of a mark without its last line, and the format that this line names. Version 0.1.0, which

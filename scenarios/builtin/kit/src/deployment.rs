@@ -24,6 +24,8 @@ pub struct Deployment {
     /// The time between two kills, for a system that would not recover in the usual one, or a job that would end
     /// before the first kill.
     pub kill_every: Option<Duration>,
+    /// Environment variables of all processes.
+    pub environment: Vec<(&'static str, String)>,
     /// Files that the processes read, by name.
     pub files: Vec<(String, Vec<u8>)>,
     /// For a system that runs a job in place of a load: checks its output. The job is over when the first server

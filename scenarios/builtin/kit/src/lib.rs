@@ -28,6 +28,7 @@ use stormglass_sim::chance::Stream;
 
 pub use deployment::{Deployment, JobCheck, Server};
 pub use registry::{Execute, PlantedBug, Program, System, stories};
+pub use stormglass_base::admission;
 pub use story::*;
 
 /// Returns a random pause of at most twice `mean`. In a reduced run, which draws zeros, it is `mean`.

@@ -5,15 +5,19 @@ use std::io;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
+use std::time::Duration;
 
 use clap::Args;
+use stormglass_base::admission::{Admission, Applicant, Witnesses};
 use stormglass_base::rsm::ServerId;
 use stormglass_base::server_error::ServerError as Error;
 use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_sim::time::sleep;
 use stormglass_sim::{real, select, signal};
 
 use crate::addresses::{address, addresses, peer};
 use crate::data_dir::{Owner, own};
+use crate::log_output;
 
 /// Where a server listens.
 #[derive(Args)]
@@ -40,10 +44,11 @@ impl Listen {
 #[group(skip)]
 pub struct Place {
     #[command(flatten)]
-    listen: Listen,
+    #[expect(missing_docs, reason = "a comment would replace the help of the command")]
+    pub listen: Listen,
     /// Directory for the log, and nothing else
     #[arg(long, value_name = "DIR")]
-    data: PathBuf,
+    pub data: PathBuf,
 }
 
 impl Place {
@@ -89,8 +94,7 @@ pub struct PaxosMember {
     /// The numbers are the same for each server and at every start
     #[arg(long, value_name = "ID=ADDR,…", required = true, value_delimiter = ',', value_parser = peer)]
     peers: Vec<(ServerId, String)>,
-    /// Directory for the log, and nothing else. A server that has lost it must not be started again: it has
-    /// forgotten its promises
+    /// Directory for the log, and nothing else. A server that has lost it refuses to start
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
     #[arg(skip)]
@@ -123,7 +127,10 @@ impl PaxosMember {
         let all: Vec<String> = peers.keys().map(ServerId::to_string).collect();
         let mark = format!("Server {id} of {group} keeps its data here.\nServers: {}\n", all.join(","));
         let owner = Owner { system, mark: &mark };
-        run_in(&data, &owner, &listen, |address, directory| server(id, peers, address, directory))
+        let applicant = Applicant { id, address: &listen, directory: &data };
+        run_as_founder(applicant, &owner, peers.clone(), |address, directory| {
+            server(id, peers, address, directory)
+        })
     }
 }
 
@@ -139,9 +146,53 @@ where
     F: Future<Output = Result<(), Error>>,
 {
     ensure_free(listen)?;
-    let _owned = own(data, owner)?;
+    let owned = own(data, owner)?;
     let server = pin!(server(listen.to_owned(), data.to_owned()));
-    run(owner.system, listen, &format!("in {}", data.display()), server)
+    run(owner.system, listen, &format!("in {}", data.display()), server).inspect_err(|_| owned.abandon())
+}
+
+/// Does the same as [`run_in`] for one of these servers, which replicate their data. With an empty directory it starts
+/// only if all of them are new.
+pub fn run_as_founder<F>(
+    applicant: Applicant<'_>,
+    owner: &Owner<'_>,
+    founders: impl IntoIterator<Item = (ServerId, String)>,
+    server: impl FnOnce(String, PathBuf) -> F,
+) -> CommandResult
+where
+    F: Future<Output = Result<(), Error>>,
+{
+    let witnesses = Witnesses { founders: founders.into_iter().collect(), ..Witnesses::default() };
+    run_admitted(applicant, owner, applicant.found(&witnesses), server)
+}
+
+/// Does the same as [`run_in`], but with an empty directory it first awaits `admission`.
+pub fn run_admitted<F>(
+    applicant: Applicant<'_>,
+    owner: &Owner<'_>,
+    admission: impl Future<Output = Result<Admission, Error>>,
+    server: impl FnOnce(String, PathBuf) -> F,
+) -> CommandResult
+where
+    F: Future<Output = Result<(), Error>>,
+{
+    log_output::print_warnings();
+    run_in(applicant.directory, owner, applicant.address, async |address, directory| {
+        let admission = match applicant.recall().await? {
+            Some(known) => known,
+            None => admission.await?,
+        };
+        let note_log = async {
+            while !applicant.note_log(&admission).await? {
+                sleep(Duration::from_millis(50)).await;
+            }
+            std::future::pending().await
+        };
+        select! {
+            ended = server(address, directory) => ended,
+            failed = note_log => failed,
+        }
+    })
 }
 
 /// Fails if the port is taken, before any data is touched. The server binds again.
@@ -160,6 +211,7 @@ pub fn run(
     match until_ctrl_c(server)? {
         None | Some(Ok(())) => Ok(0),
         Some(Err(Error::Port { source, .. })) => Err(port_error(listen, &source)),
+        Some(Err(error @ Error::LostState { .. })) => Err(CommandError::usage(format!("--data: {error}"))),
         Some(Err(error)) => Err(CommandError::Internal(error.to_string())),
     }
 }

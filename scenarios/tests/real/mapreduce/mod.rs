@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use crate::processes::{Process, free_address};
+use crate::processes::{Process, free_address, until};
 
 const WORDS: [&str; 12] = [
     "alpha",
@@ -138,6 +138,41 @@ fn an_empty_input_gives_an_empty_output() {
 }
 
 #[test]
+fn only_a_worker_with_the_token_joins() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let files = inputs(folder, 1, 10, 3);
+    let coordinator = mapreduce(folder, &format!("wc {} --reduce 1 --workers 0 -o out", names(&files)));
+    let printed =
+        || Some(coordinator.err().split_once("stormglass mapreduce ")?.1.split_once('\n')?.0.to_owned());
+    let line = until("the command for workers", printed);
+    let (without_token, _) = line.split_once(" --token ").unwrap();
+    let stranger = mapreduce(folder, &format!("{without_token} --token guessed --timeout 1s")).wait();
+    assert!(!stranger.code(1).stderr("requires another token").err.contains("joined job"));
+    assert!(!folder.join("out/mr-out-0").exists());
+    mapreduce(folder, &line).wait().code(0);
+    coordinator.wait().code(0);
+    assert_eq!(output(folder, "out", 1), word_counts(&files));
+}
+
+#[test]
+fn a_folder_includes_its_subfolders() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    fs::create_dir_all(folder.join("in/2026/12")).unwrap();
+    for name in ["in/a", "in/2026/12/b", "in/.hidden"] {
+        fs::write(folder.join(name), "alpha").unwrap();
+    }
+    mapreduce(folder, "wc in --reduce 1 --workers 1 -o out").wait().code(0).stderr("the hidden in/.hidden");
+    assert_eq!(fs::read_to_string(folder.join("out/mr-out-0")).unwrap(), "alpha 2\n");
+    std::os::unix::fs::symlink("..", folder.join("in/2026/up")).unwrap();
+    mapreduce(folder, "wc in -o again")
+        .wait()
+        .code(64)
+        .stderr("in/2026/up: it is a link to a folder that contains it");
+}
+
+#[test]
 fn workers_join_by_address_and_share_no_disk() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -196,5 +231,5 @@ fn a_folder_stands_for_the_files_in_it() {
         fs::write(inputs.join(name), content).unwrap();
     }
     mapreduce(folder.path(), "indexer texts --reduce 1 --workers 1 -o out").wait().code(0);
-    assert_eq!(output(folder.path(), "out", 1), "one 1 a\ntwo 2 a,b\n");
+    assert_eq!(output(folder.path(), "out", 1), "four 1 c\none 1 a\ntwo 2 a,b\n");
 }

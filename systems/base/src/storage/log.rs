@@ -95,19 +95,8 @@ impl Place {
     /// Replaces the log by one with these records. The old one stays until the new one is complete, so that a
     /// power loss at any moment leaves one of the two.
     pub async fn write<R: Serialize>(self, records: impl IntoIterator<Item = R>) -> Result<Log<R>, LogError> {
-        let (path, new) = (self.path(), self.directory.join("log.new"));
-        let bytes = records::encode(records, 0, 0)
-            .map_err(|source| LogError::Content { path: new.clone(), source })?;
-        let mut create = File::options();
-        create.write(true).create(true).truncate(true);
-        let file = create.open(&new).await.map_err(io_error("create", &new))?;
-        file.write_all_at(&bytes, 0).await.map_err(io_error("write", &new))?;
-        if !self.mistakes.contains(&Mistake::RenamesBeforeFsync) {
-            file.sync_all().await.map_err(io_error("sync", &new))?;
-        }
-        fs::rename(&new, &path).await.map_err(io_error("rename to the log", &new))?;
-        self.sync_names().await?;
-        Ok(Log::opened(self, file, bytes.len() as u64))
+        let (file, length) = replace_file(&self.directory, "log", records, &self.mistakes).await?;
+        Ok(Log::opened(self, file, length))
     }
 
     /// Opens the existing log, of which `length` bytes are valid, as if all of them were durable: a mistake.
@@ -121,15 +110,31 @@ impl Place {
     fn path(&self) -> PathBuf {
         self.directory.join("log")
     }
+}
 
-    /// Makes the names of the log and of its directory durable.
-    async fn sync_names(&self) -> Result<(), LogError> {
-        if self.mistakes.contains(&Mistake::ForgetsDirectory) {
-            return Ok(());
-        }
-        fs::sync_dir(&self.directory).await.map_err(io_error("sync the directory", &self.directory))?;
-        sync_name(&self.directory).await.map_err(|(above, why)| io_error("sync the directory", above)(why))
+/// Replaces the file `name` in one step by one with these records. Returns the open file and its length.
+pub(crate) async fn replace_file<R: Serialize>(
+    directory: &Path,
+    name: &str,
+    records: impl IntoIterator<Item = R>,
+    mistakes: &[Mistake],
+) -> Result<(File, u64), LogError> {
+    let (path, new) = (directory.join(name), directory.join([name, ".new"].concat()));
+    let bytes =
+        records::encode(records, 0, 0).map_err(|source| LogError::Content { path: new.clone(), source })?;
+    let mut create = File::options();
+    create.write(true).create(true).truncate(true);
+    let file = create.open(&new).await.map_err(io_error("create", &new))?;
+    file.write_all_at(&bytes, 0).await.map_err(io_error("write", &new))?;
+    if !mistakes.contains(&Mistake::RenamesBeforeFsync) {
+        file.sync_all().await.map_err(io_error("sync", &new))?;
     }
+    fs::rename(&new, &path).await.map_err(io_error("rename", &new))?;
+    if !mistakes.contains(&Mistake::ForgetsDirectory) {
+        fs::sync_dir(directory).await.map_err(io_error("sync the directory", directory))?;
+        sync_name(directory).await.map_err(|(above, why)| io_error("sync the directory", above)(why))?;
+    }
+    Ok((file, bytes.len() as u64))
 }
 
 /// An open log of records of type `R`. After an error it must not be used.
@@ -196,7 +201,7 @@ impl<R: Serialize> Log<R> {
     }
 }
 
-fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogError {
+pub(crate) fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogError {
     let path = path.to_owned();
     move |source| LogError::Io { action, path, source }
 }

@@ -34,7 +34,7 @@ impl Master {
     /// Notes that a server lives. A server outside of the chain joins at its tail, one at a time. Returns whether the
     /// chain has changed.
     pub fn heartbeat(&mut self, heartbeat: Heartbeat, now: Duration) -> bool {
-        let Heartbeat { server, epoch, is_ready } = heartbeat;
+        let Heartbeat { server, epoch, is_ready, .. } = heartbeat;
         if server >= self.count {
             return false;
         }

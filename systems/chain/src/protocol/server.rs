@@ -71,7 +71,12 @@ impl Server {
 
     /// Returns what the server tells the master.
     pub fn heartbeat(&self) -> Heartbeat {
-        Heartbeat { server: self.id, epoch: self.chain.epoch, is_ready: self.is_ready }
+        Heartbeat {
+            server: self.id,
+            epoch: self.chain.epoch,
+            is_ready: self.is_ready,
+            has_updates: self.last() > 0,
+        }
     }
 
     /// Takes the master's answer to a heartbeat. A member of the chain may answer queries until `lease`.

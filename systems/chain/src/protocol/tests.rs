@@ -195,7 +195,7 @@ fn a_removed_head_drops_its_updates_and_joins_at_the_tail() {
     let updates = servers[1].updates(fetch.after);
     let written = servers[0].fetched(2, updates);
     servers[0].stored(written);
-    assert_eq!(servers[0].heartbeat(), Heartbeat { server: 0, epoch: 2, is_ready: true });
+    assert_eq!(servers[0].heartbeat(), Heartbeat { server: 0, epoch: 2, is_ready: true, has_updates: true });
 
     // Updates that it has fetched for an earlier chain do not make it ready.
     let late = servers[0].fetched(2, Updates::default());
@@ -247,7 +247,7 @@ fn a_restarted_server_learns_what_is_committed() {
 #[test]
 fn the_master_removes_silent_servers_but_not_the_last_complete_one() {
     let mut master = Master::new(3, Bugs::NONE);
-    let beat = |server, epoch, is_ready| Heartbeat { server, epoch, is_ready };
+    let beat = |server, epoch, is_ready| Heartbeat { server, epoch, is_ready, has_updates: true };
     assert!(!master.suspect(SECOND), "a restarted master waits for heartbeats");
     assert!(!master.heartbeat(beat(0, 1, true), 2 * SECOND));
     assert!(!master.suspect(SECOND + SUSPECT_AFTER));

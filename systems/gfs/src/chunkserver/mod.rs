@@ -62,7 +62,7 @@ pub(super) fn apply_limit(length: usize) -> Duration {
 /// The configuration of a chunkserver.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The address at which the master, the clients and the others reach it, "name:port".
     pub name: String,
@@ -85,10 +85,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, directory `gfs`, a compaction after 64 MiB, and a buffer of the same size.
+    /// Port 7000, directory `gfs`, a compaction after 64 MiB, and a buffer of the same size.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             name: "localhost:7000".into(),
             master: "master:7000".into(),
             directory: "gfs".into(),

@@ -39,7 +39,7 @@ requests! {
 /// The configuration of the master.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The number of replicas, the size of chunks, and how long leases and deleted files last.
     pub settings: Settings,
@@ -54,10 +54,10 @@ pub struct Config {
 }
 
 impl Default for Config {
-    /// Port 7000 on all interfaces, directory `gfs`, a checkpoint after 1 MiB.
+    /// Port 7000, directory `gfs`, a checkpoint after 1 MiB.
     fn default() -> Self {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             settings: Settings::default(),
             directory: "gfs".into(),
             compact_after: 1 << 20,

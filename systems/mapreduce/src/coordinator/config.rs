@@ -19,7 +19,7 @@ pub type Report = Rc<dyn Fn(&Progress)>;
 /// The configuration of a coordinator.
 #[derive(Clone)]
 pub struct Config {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The job.
     pub job: Job,
@@ -42,10 +42,10 @@ pub struct Config {
 }
 
 impl Config {
-    /// Returns the configuration for a job at "0.0.0.0:7000", without a checkpoint and a store.
+    /// Returns the configuration for a job at ":7000", without a checkpoint and a store.
     pub fn new(job: Job) -> Config {
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             job,
             policy: Policy::default(),
             checkpoint: None,

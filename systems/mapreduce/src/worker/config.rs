@@ -26,7 +26,7 @@ pub struct Config {
     pub coordinator: String,
     /// The address of the store, "store:7001".
     pub store: String,
-    /// The address to listen at for other workers, "0.0.0.0:7100".
+    /// The address to listen at for other workers. The default, ":7100", is loopback outside of a world.
     pub listen: String,
     /// The address that other workers use; `None`: the one that it listens at.
     pub announce: Option<String>,
@@ -65,7 +65,7 @@ impl Config {
         Config {
             store: coordinator.clone(),
             coordinator,
-            listen: "0.0.0.0:7100".into(),
+            listen: ":7100".into(),
             announce: None,
             directory: "worker".into(),
             near_store: false,

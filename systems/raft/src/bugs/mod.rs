@@ -287,6 +287,11 @@ known_bugs! {
         ForgetsDirectory = "forgets-directory",
             breaks "D committed_survives", caught_by "raft/power_loss";
 
+        /// Takes an empty directory for that of a new server. After the loss of its disk, the server votes and
+        /// acknowledges as if it had promised nothing.
+        ReturnsWithoutState = "returns-without-state",
+            breaks "I7 votes_survive_crashes", caught_by "raft/swarm";
+
         /// Answers a caller with whatever is applied at its command's index, without comparing terms.
         AnswersByIndex = "answers-by-index",
             breaks "linearizable", caught_by "kvraft/old_leader";

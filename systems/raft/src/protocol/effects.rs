@@ -44,6 +44,14 @@ pub enum Input {
         /// The change.
         change: Change,
     },
+    /// A server without state asks to take part. Answered by [`Answer::Proposed`] with the entry that admits it, or
+    /// refused as [`Refusal::Pointless`] if the cluster relies on its earlier state.
+    Admit {
+        /// Identifies the call in the answer.
+        ticket: u64,
+        /// The server.
+        id: ServerId,
+    },
     /// A leadership transfer (thesis §3.10). Answered by [`Answer::Transferred`] or
     /// [`Answer::NotTransferred`].
     Transfer {
@@ -229,6 +237,8 @@ pub struct Recovered {
     pub snapshot_length: u64,
     /// The entries after the snapshot, without gaps.
     pub entries: Vec<Entry>,
+    /// The term and the index of the entry that [admitted](Input::Admit) the server. A founder has zeros.
+    pub admitted_at: (Term, Index),
 }
 
 /// Settings of a server. All servers of a cluster have the same, except for `id`.

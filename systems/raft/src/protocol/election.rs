@@ -88,9 +88,11 @@ impl Raft {
     pub(super) fn may_campaign(&self) -> bool {
         let id = self.config.id;
         let votes_in = |config: &Configuration| config.voters.contains(&id) || config.outgoing.contains(&id);
-        votes_in(self.configuration())
-            || self.membership.latest().0 > self.commit_index
-                && self.membership.previous().is_some_and(votes_in)
+        let was_voter = || {
+            self.membership.latest().0 > self.commit_index && self.membership.previous().is_some_and(votes_in)
+        };
+        (votes_in(self.configuration()) || was_voter())
+            && (self.log.last_term(), self.log.last_index()) >= self.admitted_at
     }
 
     /// Handles a timer of a server that does not lead.
@@ -177,7 +179,8 @@ impl Raft {
 
     /// Returns whether a candidate's log is at least as up to date as this server's (§5.4.1).
     fn is_up_to_date(&self, last_index: Index, last_term: Term) -> bool {
-        let (candidate, own) = ((last_term, last_index), (self.log.last_term(), self.log.last_index()));
+        let candidate = (last_term, last_index);
+        let own = (self.log.last_term(), self.log.last_index()).max(self.admitted_at);
         bugs::is_up_to_date(self.config.bugs, candidate, own).unwrap_or(candidate >= own)
     }
 

@@ -119,6 +119,27 @@ impl Raft {
         }
     }
 
+    /// Appends the entry that admits a server without state, unless the cluster relies on a server of that ID. Once the
+    /// entry is committed, a quorum of the others has everything that an earlier server of that ID acknowledged.
+    pub(super) fn admit(&mut self, ticket: u64, id: ServerId) {
+        let progress = self.leader_state.as_deref().and_then(|state| state.peers.get(&id));
+        let has_acknowledged = progress.is_some_and(|progress| progress.match_index > 0);
+        let answer = match self.check_change() {
+            Err(why) => Answer::Refused { ticket, why },
+            Ok(()) if has_acknowledged || self.membership.latest().1.voters.contains(&id) => {
+                Answer::Refused {
+                    ticket,
+                    why: Refusal::Pointless(format!("server {id} is already a member")),
+                }
+            }
+            Ok(()) => {
+                Answer::Proposed { ticket, index: self.append(Payload::Noop), term: self.hard_state.term }
+            }
+        };
+        self.out.answers.push(answer);
+        self.replicate_to_all();
+    }
+
     /// Checks that no other change is in progress and that an entry of the leader's own term has committed.
     /// Otherwise two leaders could decide by configurations whose majorities do not overlap (thesis §4.1;
     /// Ongaro, raft-dev, 2015).

@@ -51,6 +51,9 @@ pub struct Raft {
     /// The hard state that was last handed out to be persisted.
     saved_hard_state: HardState,
     pub(crate) log: Log,
+    /// The entry that admitted the server. An earlier server of its ID may have acknowledged any entry before it, so
+    /// this one votes as if its log reached that far, and does not campaign until it does.
+    pub(super) admitted_at: (Term, Index),
     /// The last entry known to be on this server's disk. Zero at the start of a term, until the disk reports
     /// again.
     pub(super) durable_index: Index,
@@ -96,7 +99,7 @@ impl Raft {
         now: Duration,
         random: Box<dyn FnMut(u64) -> u64>,
     ) -> Raft {
-        let Recovered { hard, snapshot, snapshot_length, entries } = recovered;
+        let Recovered { hard, snapshot, snapshot_length, entries, admitted_at } = recovered;
         let membership = Membership::new(snapshot.last_index, snapshot.config.clone(), &entries);
         // Just before a restart it may have promised a leader, which may rely on that for its lease, not to
         // vote.
@@ -108,6 +111,7 @@ impl Raft {
             hard_state: hard,
             saved_hard_state: hard,
             log: Log::new(snapshot.last_index, snapshot.last_term, entries),
+            admitted_at,
             durable_index: 0,
             membership,
             snapshot_length,
@@ -128,6 +132,9 @@ impl Raft {
             snapshot,
             config,
         };
+        if hard.term < admitted_at.0 {
+            raft.enter_term(HardState { term: admitted_at.0, voted_for: None });
+        }
         raft.restart_election_timer();
         raft
     }
@@ -149,6 +156,7 @@ impl Raft {
             Input::Propose { ticket, command } => self.propose(ticket, command),
             Input::Read { ticket, proof } => self.read(ticket, proof),
             Input::Change { ticket, change } => self.change_membership(ticket, &change),
+            Input::Admit { ticket, id } => self.admit(ticket, id),
             Input::Transfer { ticket, to } => self.transfer_leadership(ticket, to),
             Input::Persisted { term, index } => self.on_persisted(term, index),
             Input::Snapshotted { meta, length } => self.on_own_snapshot(meta, length),

@@ -5,6 +5,7 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_base::admission::Registry;
 use stormglass_sim::net::rpc;
 
 use super::{ProposalQueue, StateMachine};
@@ -30,7 +31,7 @@ pub type Serve = Rc<dyn Fn(&mut rpc::Server, &ProposalQueue)>;
 
 /// Settings of a server. Its ID and its planted bugs are in `protocol`.
 pub struct Config<S> {
-    /// The address to listen at, "0.0.0.0:7000".
+    /// The address to listen at. The default, ":7000", is loopback outside of a world.
     pub address: String,
     /// The addresses of the other servers, including those that may be added later. The server's own is
     /// ignored.
@@ -41,6 +42,11 @@ pub struct Config<S> {
     /// The initial configuration, the same at all founders of the cluster. Empty at a server that is added
     /// later.
     pub initial: Configuration,
+    /// Whether the server starts at once with an empty directory, instead of waiting to be admitted. This is only for
+    /// tests in which no disk is ever lost, such as those with scripted peers.
+    pub trusts_empty_directory: bool,
+    /// A service that is asked before the cluster is founded, such as the controller of a group; by default none.
+    pub registry: Option<Registry>,
     /// Settings of the protocol.
     pub protocol: protocol::Config,
     /// Where log and snapshots are stored.
@@ -99,6 +105,8 @@ impl<S: StateMachine> Config<S> {
             peers: self.peers,
             cluster: self.cluster,
             initial: self.initial,
+            registry: self.registry,
+            trusts_empty_directory: self.trusts_empty_directory,
             protocol: self.protocol,
             storage: self.storage,
             snapshots: self.snapshots,
@@ -121,10 +129,12 @@ impl<S: StateMachine> Config<S> {
     ) -> Self {
         let initial = Configuration { voters: peers.keys().copied().collect(), ..Configuration::default() };
         Config {
-            address: "0.0.0.0:7000".into(),
+            address: ":7000".into(),
             peers,
             cluster: 0,
             initial,
+            registry: None,
+            trusts_empty_directory: false,
             patience: *protocol.election.start(),
             protocol,
             storage: storage::Config::default(),
@@ -147,6 +157,8 @@ impl<S> Clone for Config<S> {
             peers: self.peers.clone(),
             cluster: self.cluster,
             initial: self.initial.clone(),
+            registry: self.registry.clone(),
+            trusts_empty_directory: self.trusts_empty_directory,
             protocol: self.protocol.clone(),
             storage: self.storage.clone(),
             snapshots: self.snapshots,

@@ -284,6 +284,10 @@ impl<S: StateMachine> EventLoop<S> {
                 let ticket = self.register(Caller::Change(reply));
                 self.step(Input::Change { ticket, change }, None);
             }
+            Call::Admit { id, reply } => {
+                let ticket = self.register(Caller::Change(reply));
+                self.step(Input::Admit { ticket, id }, None);
+            }
             Call::Transfer { to, reply } => {
                 let ticket = self.register(Caller::Transfer(reply));
                 self.step(Input::Transfer { ticket, to }, None);

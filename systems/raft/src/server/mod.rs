@@ -17,6 +17,7 @@
 //! half the queue is full, so that clients cannot crowd out servers. Replies and the server's own reports
 //! always enter it: each belongs to something that the server has begun.
 
+mod admission;
 mod applier;
 mod config;
 mod event_loop;
@@ -29,6 +30,7 @@ mod transport;
 
 use std::cell::{Cell, RefCell};
 use std::io;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -39,6 +41,8 @@ use futures::future::LocalBoxFuture;
 use mailbox::mailbox;
 use proposal_queue::Event;
 use shared::Shared;
+use stormglass_base::server_error::ServerError;
+use stormglass_base::storage::log::LogError;
 use stormglass_sim::net::rpc;
 use stormglass_sim::rand;
 use stormglass_sim::task::JoinSet;
@@ -73,6 +77,19 @@ pub enum Error {
         "the server stops because {0}: the servers belong to different clusters, or one of them has lost its data"
     )]
     Broken(String),
+    /// The server is a member of its cluster, but no longer has its log.
+    #[error(
+        "{} has no data, but this server is a member of a cluster that exists already, and would lose acknowledged \
+         writes without its log",
+        directory.display()
+    )]
+    LostState {
+        /// The directory in which the log is missing.
+        directory: PathBuf,
+    },
+    /// The record of the server's admission cannot be read or written.
+    #[error("the server stops because of its disk: {0}")]
+    Admission(LogError),
     /// The state machine cannot read a snapshot that is undamaged.
     #[error(
         "the server stops because its state machine cannot read the snapshot up to entry {index}: {reason}"
@@ -85,11 +102,25 @@ pub enum Error {
     },
 }
 
+impl From<ServerError> for Error {
+    fn from(error: ServerError) -> Error {
+        match error {
+            ServerError::Log(error) => Error::Admission(error),
+            ServerError::LostState { directory } => Error::LostState { directory },
+            ServerError::Port { address, source } => Error::Port { address, source },
+        }
+    }
+}
+
 /// Runs a server until it fails. Never returns `Ok`.
+///
+/// With an empty directory it first waits to be admitted: a founder until all founders have started, and any other
+/// server until it reaches the leader.
 ///
 /// # Errors
 /// See [`Error`]. The caller should start the server again: only a new start finds out what is on disk after
-/// a failed fsync.
+/// a failed fsync. After [`Error::LostState`], remove the server from the cluster, and start it with an empty
+/// [`Config::initial`] to add it again.
 pub fn run<S: StateMachine>(config: Config<S>) -> LocalBoxFuture<'static, Result<(), Error>> {
     run_boxed(config.boxed())
 }
@@ -102,6 +133,7 @@ fn run_boxed(config: Config<BoxedMachine>) -> LocalBoxFuture<'static, Result<(),
 async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
     let (address, probe, id) = (config.address.clone(), config.probe.clone(), config.protocol.id);
     let port_error = move |source| Error::Port { address: address.clone(), source };
+    let admitted = admission::enter(&config).await?;
     // First the port: recovery rewrites the log, which a server started twice by mistake must not do.
     let mut server = rpc::Server::bind(&config.address).await.map_err(&port_error)?;
     let opened = Storage::open(config.storage.clone(), config.protocol.bugs).await;
@@ -109,6 +141,10 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
         probe.observe(|| Observation::Unreadable { server: id, reason: error.to_string() });
     }
     let (storage, mut found) = opened?;
+    if let Some(admission) = &admitted {
+        config.applicant().note_log(admission).await?;
+        found.recovered.admitted_at = admission.entry;
+    }
     if found.snapshot.is_none() {
         found.recovered.snapshot.config = config.initial.clone();
     }
@@ -126,6 +162,7 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
 
     let (events, waiting) = mailbox(config.queue.max(1));
     transport::serve(&mut server, config.cluster, id, &events);
+    admission::serve(&mut server, &config, admitted.unwrap_or_default());
     (config.serve)(&mut server, &config.door);
     let transport =
         Rc::new(Transport::new(config.cluster, id, &config.peers, config.patience, events.clone()));
@@ -162,6 +199,10 @@ fn start_protocol<S: StateMachine>(config: &Config<S>, found: &mut Found) -> Raf
         log,
         config: raft.configuration().clone(),
     });
+    // An admission raises the term, which the status shows before the first effects are carried out.
+    if raft.term() > hard.term {
+        config.probe.observe(|| Observation::TermRose { server: config.protocol.id, term: raft.term() });
+    }
     raft
 }
 

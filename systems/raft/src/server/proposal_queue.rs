@@ -107,12 +107,18 @@ impl ProposalQueue {
     }
 
     /// Changes the membership, if this server leads. Returns the index of the last configuration once it is
-    /// committed.
+    /// committed. A server must be running before it becomes a voter, since no voter is admitted without its state.
     ///
     /// # Errors
     /// See [`SubmitError`].
     pub async fn change(&self, change: Change) -> Result<Index, SubmitError> {
         self.call(|reply| Call::Change { change, reply }).await
+    }
+
+    /// Admits a server that has no state, if this server leads. Returns the index of the entry that admits it once that
+    /// is committed.
+    pub(super) async fn admit(&self, id: ServerId) -> Result<Index, SubmitError> {
+        self.call(|reply| Call::Admit { id, reply }).await
     }
 
     /// Transfers leadership to this server, or to the voter whose log is most up to date.
@@ -201,6 +207,7 @@ pub(super) enum Call {
     Submit { command: Bytes, reply: ReplyTo<Vec<u8>> },
     Read { query: Vec<u8>, proof: ReadProof, reply: ReplyTo<Vec<u8>> },
     Change { change: Change, reply: ReplyTo<Index> },
+    Admit { id: ServerId, reply: ReplyTo<Index> },
     Transfer { to: Option<ServerId>, reply: ReplyTo<()> },
     Snapshot { reply: ReplyTo<Index> },
 }

@@ -1,7 +1,7 @@
 //! What a server must find on its disk after a crash: I7 and D.
 
 use super::{Ghost, Observation, ensure};
-use crate::message::{ServerId, Term};
+use crate::message::{Index, ServerId, Term};
 
 /// I7: a server votes once per term, across all crashes (§5.2). Its term never decreases, neither in memory
 /// nor on disk (Figure 2: updated on stable storage before responding to RPCs).
@@ -15,6 +15,9 @@ pub fn votes_survive_crashes(past: &Ghost, seen: &Observation) -> Result<(), Str
                     other.unwrap_or_default()
                 )
             })
+        }
+        Observation::Admitted { server, admission } if past.admission(*server) != Some(admission) => {
+            may_begin_again(past, *server, admission.entry.1)
         }
         Observation::TermRose { server, term }
         | Observation::Leads { server, term, .. }
@@ -40,6 +43,15 @@ pub fn votes_survive_crashes(past: &Ghost, seen: &Observation) -> Result<(), Str
         }
         _ => Ok(()),
     }
+}
+
+/// Checks that no one relies on the earlier state of a server that is admitted by the entry at `index`, or as a founder.
+fn may_begin_again(past: &Ghost, server: ServerId, index: Index) -> Result<(), String> {
+    let is_relied_on = match past.config_as_of(index) {
+        Some((_, config)) if index > 0 => index > past.committed() || config.voters.contains(&server),
+        _ => past.has_supported_another(server) || past.server(server).is_some_and(|it| it.last().0 > 0),
+    };
+    ensure(!is_relied_on, || format!("s{server} was admitted without its state, on which the cluster relies"))
 }
 
 fn not_below(past: &Ghost, server: ServerId, term: Term) -> Result<(), String> {

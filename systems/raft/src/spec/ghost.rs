@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
+use stormglass_base::admission::Admission;
 use stormglass_base::probe;
 
 use super::mirror::Mirror;
@@ -38,6 +39,7 @@ pub struct Link {
 #[derive(Debug, Default)]
 pub struct Ghost {
     servers: BTreeMap<ServerId, Mirror>,
+    admissions: BTreeMap<ServerId, Admission>,
     leaders: FxHashMap<Term, ServerId>,
     votes: FxHashMap<(ServerId, Term), ServerId>,
     links: FxHashMap<(Index, Term), Link>,
@@ -62,6 +64,16 @@ impl Ghost {
     /// Returns all servers that have ever started.
     pub fn servers(&self) -> impl Iterator<Item = (ServerId, &Mirror)> {
         self.servers.iter().map(|(&id, server)| (id, server))
+    }
+
+    /// Returns the admission with which a server has last started.
+    pub fn admission(&self, id: ServerId) -> Option<&Admission> {
+        self.admissions.get(&id)
+    }
+
+    /// Returns whether a server has ever voted for another one.
+    pub fn has_supported_another(&self, id: ServerId) -> bool {
+        self.votes.iter().any(|((voter, _), candidate)| *voter == id && *candidate != id)
     }
 
     /// Returns the leader of a term.
@@ -236,6 +248,13 @@ impl probe::Ghost for Ghost {
     fn record(&mut self, seen: Observation) {
         match seen {
             Observation::Booted { .. } => self.boot(seen),
+            // With another admission it is a new server, which owes nothing to the earlier one of its ID.
+            Observation::Admitted { server, admission } => {
+                if self.admissions.insert(server, admission.clone()) != Some(admission) {
+                    self.servers.remove(&server);
+                    self.votes.retain(|(voter, _), _| *voter != server);
+                }
+            }
             Observation::Gone { server } => {
                 let server = self.at(server);
                 (server.up, server.leads) = (false, None);

@@ -4,6 +4,7 @@ use std::hash::Hasher;
 use std::rc::Rc;
 
 use rustc_hash::FxHasher;
+use stormglass_base::admission::Admission;
 
 use super::{Op, Outcome};
 use crate::message::{Configuration, Entry, Index, Payload, ServerId, Term};
@@ -79,6 +80,13 @@ pub enum Observation {
         log: Vec<Mark>,
         /// The configuration in force.
         config: Configuration,
+    },
+    /// A server is about to start, with an admission that it has just received or found on its disk.
+    Admitted {
+        /// The server.
+        server: ServerId,
+        /// The admission.
+        admission: Admission,
     },
     /// A server cannot start because its disk is damaged.
     Unreadable {

@@ -64,6 +64,7 @@ pub(super) async fn open(config: Config, bugs: Bugs) -> Result<(Storage, Found),
         snapshot: meta,
         snapshot_length: snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes.len() as u64),
         entries: replay.entries,
+        ..Recovered::default()
     };
     let (hard, snapshots) = (replay.hard, latest.into_iter().collect());
     let storage = Storage { config, bugs, segments, hard, snapshots, incoming: None };
@@ -113,8 +114,7 @@ async fn read_log(directory: &Path, numbers: &[u64], bugs: Bugs) -> Result<Log, 
             _ => {
                 return Err(damaged(
                     &path,
-                    "the first record of the segment is damaged: the disk lost data; restore the directory from a copy, or remove \
-                     the server from the cluster",
+                    "the first record of the segment is damaged: the disk lost data; remove the server from the cluster",
                 ));
             }
         }
@@ -129,8 +129,8 @@ async fn read_log(directory: &Path, numbers: &[u64], bugs: Bugs) -> Result<Log, 
                 Some(length) => {
                     let path = segment_path(directory, number - 1);
                     let reason = format!(
-                        "only {length} bytes are intact, and {previous} had been synced: the disk lost data; restore the \
-                         directory from a copy, or remove the server from the cluster"
+                        "only {length} bytes are intact, and {previous} had been synced: the disk lost data; remove the \
+                         server from the cluster"
                     );
                     return Err(damaged(&path, reason));
                 }

@@ -104,8 +104,8 @@ fn decode(file: &[u8], index: Index) -> Result<Snapshot, String> {
     let decoded = frames::decode(file).map_err(|damaged| damaged.to_string())?;
     if decoded.length != file.len() {
         return Err(format!(
-            "the snapshot is damaged at byte {}, although it was synced: the disk lost data; restore the directory from a \
-             copy, or remove the server from the cluster",
+            "the snapshot is damaged at byte {}, although it was synced: the disk lost data; remove the \
+             server from the cluster",
             decoded.length
         ));
     }

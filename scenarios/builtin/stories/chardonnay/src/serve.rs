@@ -9,8 +9,9 @@ use stormglass_chardonnay::spec::Probe;
 use stormglass_chardonnay::{epoch_service, range_server, state_store};
 use stormglass_harness::internal::{CommandResult, duration};
 use stormglass_kit::Execute;
+use stormglass_kit::admission::Applicant;
 use stormglass_kit::data_dir::Owner;
-use stormglass_kit::serve::{ListMember, PaxosMember, check_index, run_in};
+use stormglass_kit::serve::{ListMember, PaxosMember, check_index, run_as_founder};
 use stormglass_paxos as paxos;
 
 use crate::Services;
@@ -22,7 +23,7 @@ pub(crate) struct Epochs {
     /// Length of an epoch. The lease of a range lasts 100 epochs
     #[arg(long, value_name = "TIME", default_value = "10ms", value_parser = positive)]
     period: Duration,
-    /// Directory for the log, and nothing else. A server that has lost it must not be started again: epochs would return
+    /// Directory for the log, and nothing else. A server that has lost it refuses to start
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
 }
@@ -44,10 +45,16 @@ impl Execute for Epochs {
             servers.len()
         );
         let listen = servers[index as usize].clone();
-        let config = epoch_service::Config::new(index as usize, servers);
-        run_in(&data, &Owner { system: "chardonnay", mark: &mark }, &listen, |address, directory| {
-            epoch_service::run(epoch_service::Config { address, period, directory, ..config })
-        })
+        let config = epoch_service::Config::new(index as usize, servers.clone());
+        let applicant = Applicant { id: index.into(), address: &listen, directory: &data };
+        run_as_founder(
+            applicant,
+            &Owner { system: "chardonnay", mark: &mark },
+            (0..).zip(servers),
+            |address, directory| {
+                epoch_service::run(epoch_service::Config { address, period, directory, ..config })
+            },
+        )
     }
 }
 

@@ -1,24 +1,17 @@
 //! `stormglass serve grove`: a server of the store or of its configuration service, or a reconfigurer.
 
-use std::path::PathBuf;
-
 use clap::Args;
 use stormglass_grove::{config_service, reconfigurer, server};
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::data_dir::Owner;
-use stormglass_kit::serve::{ListMember, Listen, PaxosMember, check_index, run_in, until_ctrl_c};
+use stormglass_kit::serve::{ListMember, PaxosMember, Place, check_index, until_ctrl_c};
 use stormglass_paxos as paxos;
 
 #[derive(Args)]
 pub(crate) struct Server {
     #[command(flatten)]
-    listen: Listen,
-    /// Directory for the log, and nothing else. A server that has lost it must stay down until a reconfigurer has
-    /// replaced it, about ten seconds
-    #[arg(long, value_name = "DIR")]
-    data: PathBuf,
+    place: Place,
     #[command(flatten)]
     member: ListMember,
     /// Addresses of the configuration service
@@ -44,11 +37,11 @@ pub(crate) struct Reconfigurer {
 
 impl Execute for Server {
     fn execute(self) -> CommandResult {
-        let Server { listen, data, member: ListMember { index, servers }, config: config_service } = self;
+        let Server { place, member: ListMember { index, servers }, config: config_service } = self;
         check_index(index, "--servers", &servers)?;
         let mark = format!("Server {index} of `stormglass serve grove` keeps its data here.\n");
         let config = server::Config { index, servers, config_service, ..Default::default() };
-        run_in(&data, &Owner { system: "grove", mark: &mark }, &listen.address, |address, directory| {
+        place.run("grove", &mark, |address, directory| {
             server::run(server::Config { address, directory, ..config })
         })
     }

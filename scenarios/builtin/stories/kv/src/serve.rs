@@ -1,6 +1,6 @@
 //! `stormglass serve kv`: the versioned key/value server.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -8,7 +8,7 @@ use std::pin::pin;
 use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
-use stormglass_kit::data_dir::{Owner, own};
+use stormglass_kit::data_dir::{Owned, Owner, own};
 use stormglass_kit::serve::{Listen, ensure_free, run};
 use stormglass_kv::log;
 use stormglass_kv::protocol::wal;
@@ -45,7 +45,7 @@ impl Execute for Serve {
 }
 
 /// Locks the data directory, and saves what recovery will drop from its log.
-fn open_directory(directory: &Path) -> Result<File, CommandError> {
+fn open_directory(directory: &Path) -> Result<Owned, CommandError> {
     let mark = "A server of `stormglass serve kv` keeps its data here.\n";
     let file = own(directory, &Owner { system: "kv", mark })?;
     keep_torn_tail(directory, &directory.join("log"))?;

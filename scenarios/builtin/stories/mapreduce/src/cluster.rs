@@ -8,6 +8,8 @@ use std::{fs, io};
 
 use stormglass_kit::Deployment;
 
+use crate::token;
+
 const INPUTS: usize = 8;
 const WORDS: u64 = 40_000;
 const REDUCES: usize = 4;
@@ -15,6 +17,7 @@ const WORKERS: usize = 3;
 
 pub(super) fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let address = cluster.address()?;
+    cluster.environment.push((token::VARIABLE, token::draw()));
     cluster.files = (0..INPUTS).map(|number| (input(number), text(number))).collect();
     let inputs: Vec<String> = (0..INPUTS).map(input).collect();
     let job = format!("mapreduce wc {} --reduce {REDUCES} --split 4K --dead-after 1s", inputs.join(" "));

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use clap::{Args, Subcommand};
-use stormglass_harness::internal::{CommandError, CommandResult, duration, os};
+use stormglass_harness::internal::{CommandError, CommandResult, duration, os, print_note};
 use stormglass_kit::Execute;
 use stormglass_mapreduce::app::{alike, boundaries};
 use stormglass_mapreduce::message::{Bytes, Input, Split};
@@ -57,7 +57,7 @@ pub(crate) struct Grep {
 /// The arguments of every application.
 #[derive(Args)]
 pub(crate) struct JobArgs {
-    /// Text files, or folders of them
+    /// Text files, or folders, which stand for all files in and below them except hidden ones
     #[arg(required = true, value_name = "INPUT")]
     inputs: Vec<PathBuf>,
     /// Number of reduce tasks, and of output files
@@ -114,7 +114,7 @@ impl JobArgs {
         app: &str,
         args: impl FnOnce(&[Input], u32) -> Result<Vec<Bytes>, CommandError>,
     ) -> CommandResult {
-        let inputs = inputs(&self.inputs)?;
+        let inputs = inputs(&self.inputs, &self.output)?;
         let splits = (0..).zip(&inputs).flat_map(|(input, file)| {
             splits(file.length, self.split).map(move |(offset, length)| Split { input, offset, length })
         });
@@ -147,30 +147,70 @@ impl JobArgs {
     }
 }
 
-/// Returns the input files. A folder stands for the files in it, in the order of their names, without those
-/// that begin with a dot.
-fn inputs(paths: &[PathBuf]) -> Result<Vec<Input>, CommandError> {
-    let mut inputs = Vec::new();
+/// Returns the input files. A folder stands for the files in and below it, in the order of their names.
+fn inputs(paths: &[PathBuf], output: &Path) -> Result<Vec<Input>, CommandError> {
+    let mut walk = Walk { output: output.canonicalize().ok(), ..Walk::default() };
     for path in paths {
-        if !path.is_dir() {
-            inputs.push(input(path)?);
-            continue;
-        }
-        let wrong = |text: &dyn Display| CommandError::usage(format!("INPUT {}: {text}", path.display()));
-        let entries: Result<Vec<DirEntry>, _> = fs::read_dir(path).and_then(Iterator::collect);
-        let files = entries.map_err(|error| wrong(&error))?.into_iter().filter(|entry| {
-            !entry.file_name().as_encoded_bytes().starts_with(b".") && entry.path().is_file()
-        });
-        let mut files: Vec<PathBuf> = files.map(|entry| entry.path()).collect();
-        if files.is_empty() {
-            return Err(wrong(&"there are no files in this folder"));
-        }
-        files.sort();
-        for file in files {
-            inputs.push(input(&file)?);
+        let before = walk.inputs.len();
+        walk.add(path)?;
+        if walk.inputs.len() == before {
+            return Err(CommandError::usage(format!(
+                "INPUT {}: there are no files in this folder",
+                path.display()
+            )));
         }
     }
-    Ok(inputs)
+    if let Some(first) = walk.hidden.first() {
+        let more = if walk.hidden.len() > 1 {
+            format!(" and {} more", walk.hidden.len() - 1)
+        } else {
+            String::new()
+        };
+        print_note(format_args!("skipping the hidden {}{more}; name what should be read", first.display()));
+    }
+    Ok(walk.inputs)
+}
+
+/// The search for input files.
+#[derive(Default)]
+struct Walk {
+    inputs: Vec<Input>,
+    /// The files and folders whose names begin with a dot, such as `.git`.
+    hidden: Vec<PathBuf>,
+    /// The output of a resumed job, which may lie in an input folder.
+    output: Option<PathBuf>,
+    /// The folders that are being read, each inside the one before it.
+    open: Vec<PathBuf>,
+}
+
+impl Walk {
+    fn add(&mut self, path: &Path) -> Result<(), CommandError> {
+        if !path.is_dir() {
+            self.inputs.push(input(path)?);
+            return Ok(());
+        }
+        let wrong = |text: &dyn Display| CommandError::usage(format!("INPUT {}: {text}", path.display()));
+        let real = path.canonicalize().map_err(|error| wrong(&error))?;
+        if self.open.contains(&real) {
+            return Err(wrong(&"it is a link to a folder that contains it"));
+        }
+        if !self.open.is_empty() && self.output.as_ref() == Some(&real) {
+            return Ok(());
+        }
+        let entries: Result<Vec<DirEntry>, _> = fs::read_dir(path).and_then(Iterator::collect);
+        let mut entries = entries.map_err(|error| wrong(&error))?;
+        entries.sort_by_key(DirEntry::file_name);
+        self.open.push(real);
+        for entry in entries {
+            if entry.file_name().as_encoded_bytes().starts_with(b".") {
+                self.hidden.push(entry.path());
+            } else {
+                self.add(&entry.path())?;
+            }
+        }
+        self.open.pop();
+        Ok(())
+    }
 }
 
 fn input(path: &Path) -> Result<Input, CommandError> {

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use stormglass_harness::internal::{CommandError, CommandResult, print_json, print_line, print_note};
+use stormglass_harness::internal::{CommandError, CommandResult, os, print_json, print_line, print_note};
 use stormglass_kit::addresses::free_port;
 use stormglass_kit::data_dir::{FORMAT, check_format};
 use stormglass_mapreduce::bugs::Bugs;
@@ -22,6 +22,7 @@ use stormglass_sim::{real, signal};
 
 use crate::local_workers::LocalWorkers;
 use crate::progress::{Bar, result};
+use crate::token;
 
 /// Directory below the output directory for checkpoint, address and workers' files, until the job is done.
 const UNFINISHED: &str = ".mapreduce";
@@ -47,13 +48,19 @@ impl Work {
         if output.resumes {
             print_note(format_args!("resuming the job in {}", self.output.display()));
         }
+        // A token that the user has chosen is not printed, since it may be used again.
+        let given = token::given();
+        let stored = token::stored(&output.unfinished).map_err(|error| self.wrong(&error))?;
+        let shown = if given.is_some() { format!("\"${}\"", token::VARIABLE) } else { stored.clone() };
+        let token = given.unwrap_or(stored);
+        real::require_token(&token);
         print_note(format_args!(
-            "{} map and {} reduce tasks; add workers with: stormglass mapreduce worker --join {address}",
+            "{} map and {} reduce tasks; add workers with: stormglass mapreduce worker --join {address} --token {shown}",
             self.job.splits.len(),
             self.job.reduces
         ));
         let start = Instant::now();
-        let ended = real::block_on(self.coordinate(&output, address))?;
+        let ended = real::block_on(self.coordinate(&output, address, &token))?;
         let summary = match ended {
             Some(Ok(summary)) => summary,
             Some(Err(error @ Error::Job(_))) => {
@@ -93,7 +100,12 @@ impl Work {
     }
 
     /// Runs the coordinator until the job ends; `None`: interrupted.
-    async fn coordinate(&self, output: &Output, address: SocketAddr) -> Option<Result<Summary, Error>> {
+    async fn coordinate(
+        &self,
+        output: &Output,
+        address: SocketAddr,
+        token: &str,
+    ) -> Option<Result<Summary, Error>> {
         let bar = Rc::new(Bar::new());
         let (shown, alive) = (bar.clone(), Rc::new(Cell::new(0)));
         let alive_now = alive.clone();
@@ -125,7 +137,7 @@ impl Work {
         );
         let ended = stormglass_sim::select! {
             ended = coordinator::run(config) => Some(ended),
-            error = workers.keep_running(&alive) => Some(Err(Error::Stopped(format!("no worker can be started: {error}")))),
+            error = workers.keep_running(&alive, token) => Some(Err(Error::Stopped(format!("no worker can be started: {error}")))),
             _ = signal::ctrl_c() => None,
             _ = signal::terminate() => None,
         };
@@ -168,7 +180,9 @@ impl Work {
             // The coordinator was interrupted while it wrote the number, before the job began.
             None => {}
         }
-        fs::create_dir_all(&unfinished).map_err(|error| self.wrong(&error))?;
+        fs::create_dir_all(&unfinished)
+            .and_then(|()| os::set_mode(&unfinished, 0o700))
+            .map_err(|error| self.wrong(&error))?;
         let lock = File::options().create(true).append(true).open(unfinished.join("coordinator.lock"));
         let lock = lock.map_err(|error| self.wrong(&error))?;
         match lock.try_lock() {

@@ -6,6 +6,7 @@ mod coordinator;
 mod local_workers;
 mod progress;
 mod stories;
+mod token;
 mod worker;
 
 use stormglass_kit::System;

@@ -75,7 +75,7 @@ impl LocalWorkers {
 
     /// Starts workers, and starts them again when they die. Returns only if none can be started and none is
     /// alive, here or on another machine.
-    pub(crate) async fn keep_running(&mut self, alive: &Cell<u32>) -> io::Error {
+    pub(crate) async fn keep_running(&mut self, alive: &Cell<u32>, token: &str) -> io::Error {
         loop {
             for slot in &mut self.slots {
                 self.gone.extend(slot.poll());
@@ -84,7 +84,7 @@ impl LocalWorkers {
                 }
                 // The lock may name a worker of an earlier run that has died since.
                 self.gone.extend(address_in(&lock_of(&slot.directory)));
-                match start(&slot.directory, self.join, self.memory) {
+                match start(&slot.directory, self.join, self.memory, token) {
                     Ok(child) => slot.child = Some((child, Instant::now())),
                     Err(error) => {
                         slot.delay();
@@ -184,11 +184,12 @@ fn dead_workers(below: &Path) -> Vec<String> {
     locks.filter(|lock| is_free(lock)).filter_map(|lock| address_in(&lock)).collect()
 }
 
-fn start(directory: &Path, join: SocketAddr, memory: u64) -> io::Result<Child> {
+fn start(directory: &Path, join: SocketAddr, memory: u64, token: &str) -> io::Result<Child> {
     let (join, memory) = (join.to_string(), memory.to_string());
     Command::new(std::env::current_exe()?)
         .args(["mapreduce", "worker", "--near", "--join", &join, "--memory", &memory, "--data"])
         .arg(directory)
+        .env(crate::token::VARIABLE, token)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()

@@ -16,6 +16,7 @@ use stormglass_sim::net::rpc;
 use stormglass_sim::{real, signal};
 
 use crate::command::size;
+use crate::token;
 
 /// Suffix of the names of lock files.
 pub(crate) const LOCK: &str = ".stormglass-lock";
@@ -28,6 +29,9 @@ pub(crate) struct Worker {
     /// Address of the coordinator
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     join: String,
+    /// Token of the job, which the coordinator prints; by default that in STORMGLASS_JOB_TOKEN
+    #[arg(long, value_name = "TOKEN")]
+    token: Option<String>,
     /// Address of this host at which other workers fetch data; by default the one that reaches the
     /// coordinator
     #[arg(long, value_name = "IP")]
@@ -48,6 +52,13 @@ pub(crate) struct Worker {
 
 impl Worker {
     pub(crate) fn execute(self) -> CommandResult {
+        if let Some(token) = &self.token {
+            return Err(token::hide(token).into());
+        }
+        let missing =
+            || CommandError::usage("--token is missing: use the command that the coordinator has printed");
+        real::require_token(&token::given().ok_or_else(missing)?);
+        stormglass_kit::log_output::print_warnings();
         let ip = match self.listen {
             Some(ip) => ip,
             None => self
@@ -64,6 +75,8 @@ impl Worker {
             }
         };
         let _lock = lock(&directory, listen)?;
+        // The files of a worker are made from the input.
+        os::set_mode(&directory, 0o700)?;
         if !self.near {
             let Worker { join, patience, .. } = &self;
             print_note(format_args!(
@@ -105,7 +118,7 @@ impl Worker {
             }
             None => Ok(1),
             Some(Err(error @ Error::Alone(_))) => {
-                print_note(format_args!("{error} (--join, --timeout)"));
+                print_note(format_args!("{error} (--join, --token, --timeout)"));
                 Ok(1)
             }
             Some(Err(error @ Error::Directory { .. })) => {

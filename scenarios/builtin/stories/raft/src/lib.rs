@@ -14,6 +14,7 @@ pub use serve::Member;
 pub use stories::background::{Work, millis};
 pub use stories::cluster::{Plan, RaftCluster, Server, with_small_limits};
 pub use stories::lab::LabObserver;
+pub use stories::replacements::Replacements;
 pub use stories::swarm::{cluster_test, draw_plan};
 
 /// Returns the stories, planted bugs and commands of this system.

@@ -44,11 +44,12 @@ pub struct Member {
     /// Address to listen on; by default the one in --peers
     #[arg(long, value_name = "ADDR", value_parser = address)]
     listen: Option<String>,
-    /// Directory for log and snapshots, and nothing else. A server that has lost it must not return with the
-    /// same --id, since it has forgotten its votes: remove it from the members, and add one with a new --id
+    /// Directory for log and snapshots, and nothing else. A server that has lost it refuses to start, until
+    /// it is removed from the members and started with --join
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
-    /// Numbers of the servers that form a new cluster, the same for each of them; by default all of --peers
+    /// Numbers of the servers that form a new cluster, the same for each of them; by default all of --peers. The
+    /// cluster begins to work when all of them have started. If they are no majority of --peers, it waits for the others too
     #[arg(long, value_name = "ID,…", value_delimiter = ',', conflicts_with = "join")]
     voters: Vec<ServerId>,
     /// Wait to be added to an existing cluster, by `client raft members add`
@@ -93,12 +94,14 @@ impl Member {
         let founded = if self.join { "to join".into() } else { format!("founded by {}", voters.join(",")) };
         let mark =
             format!("Server {} of `stormglass serve {line}` keeps its data here, {founded}.\n", self.id);
-        let _owned = own(&self.data, &Owner { system, mark: &mark })?;
+        let owned = own(&self.data, &Owner { system, mark: &mark })?;
         anstream::eprintln!(
             "stormglass: serving {line} at {listen} as server {}, data in {}; Ctrl-C ends it",
             self.id,
             self.data.display()
         );
+        let others: Vec<String> =
+            peers.iter().filter(|(id, _)| **id != self.id).map(|(_, at)| at.clone()).collect();
         let config = self.config(listen.clone(), peers, initial, make);
         log_output::print_warnings();
         match until_ctrl_c(run(config))?.unwrap_or(Ok(())) {
@@ -106,6 +109,21 @@ impl Member {
             Err(Error::Port { source, .. }) => Err(port_error(&listen, &source)),
             Err(Error::Storage(error @ StorageError::Damaged { .. })) => {
                 Err(CommandError::usage(format!("--data {}: {error}", self.data.display())))
+            }
+            Err(error @ Error::LostState { .. }) => {
+                owned.abandon();
+                let (id, servers) = (self.id, others.join(","));
+                let replacement = format!(
+                    "\n  If that is gone, replace the server:\n    \
+                     stormglass client raft --servers {servers} members remove {id}\n    \
+                     start it with --join, without --voters, and with an empty --data\n    \
+                     stormglass client raft --servers {servers} members add {id}\n    \
+                     stormglass client raft --servers {servers} members promote {id}"
+                );
+                let replacement = if others.is_empty() { "" } else { &replacement };
+                Err(CommandError::usage(format!(
+                    "--data: {error}\n  Start it with the directory that it had, and check that its volume is mounted.{replacement}"
+                )))
             }
             Err(error @ Error::Broken(_)) => Err(CommandError::usage(format!("--peers or --data: {error}"))),
             Err(error) => Err(CommandError::Internal(error.to_string())),

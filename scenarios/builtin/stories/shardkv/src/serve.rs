@@ -1,14 +1,18 @@
 //! `stormglass serve shardkv`: a server of the controller, or of a group that serves shards.
 
 use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use clap::Args;
-use stormglass_harness::internal::{CommandError, CommandResult};
+use stormglass_base::admission::{REPLY, Registry};
+use stormglass_base::retry::Retry;
+use stormglass_harness::internal::{CommandError, CommandResult, print_note};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
 use stormglass_raft as raft;
 use stormglass_raft::server::Config;
+use stormglass_shardkv::client::ControllerClient;
 use stormglass_shardkv::message::Gid;
 use stormglass_shardkv::server::{self, ControllerConfig, Error, GroupConfig};
 use stormglass_stories_raft::Member;
@@ -39,6 +43,10 @@ pub(crate) struct Group {
     /// Time between two requests for a new configuration
     #[arg(long, value_name = "TIME", default_value = "100ms", value_parser = stormglass_harness::internal::duration)]
     poll: Duration,
+    /// Found this group without data although the controller has it already, after a `join --unchecked` that came
+    /// before its first start. Never leave this in a start script
+    #[arg(long)]
+    joined_early: bool,
 }
 
 impl Execute for Controller {
@@ -59,7 +67,9 @@ impl Execute for Group {
             ..GroupConfig::new(self.gid, shards)
         };
         let line = format!("shardkv group --gid {} --shards {shards}", self.gid);
-        let make = |snapshots, protocol, peers| Config { snapshots, ..group.server(protocol, peers) };
+        let registry = (!self.joined_early).then(|| registry(&group));
+        let make =
+            |snapshots, protocol, peers| Config { snapshots, registry, ..group.server(protocol, peers) };
         let (runs, wrong) = (group.clone(), Cell::new(None));
         let answer = self.member.run(&line, make, async |server| match server::run(runs, server).await {
             Ok(()) => Ok(()),
@@ -74,4 +84,31 @@ impl Execute for Group {
             Some(error) => Err(CommandError::usage(format!("--shards {shards}: {error}"))),
         }
     }
+}
+
+/// Asks the controller whether the group has ever joined. If so, it has had shards, and must not begin again without them.
+fn registry(group: &GroupConfig) -> Registry {
+    let (gid, controller, has_warned) = (group.gid, group.controller.clone(), Rc::new(Cell::new(false)));
+    Rc::new(move || {
+        let (controller, has_warned) = (controller.clone(), has_warned.clone());
+        Box::pin(async move {
+            let retry = Retry { patience: Some(2 * REPLY), ..Retry::default() };
+            let has_joined = has_joined(&mut ControllerClient::new(controller.clone(), retry), gid).await;
+            if has_joined.is_none() && !has_warned.replace(true) {
+                print_note(format_args!(
+                    "no controller answers at {} (--controller); a group without data waits for it",
+                    controller.join(",")
+                ));
+            }
+            has_joined
+        })
+    })
+}
+
+async fn has_joined(controller: &mut ControllerClient, gid: Gid) -> Option<bool> {
+    let mut config = controller.query(None).await.ok()?;
+    while config.num > 0 && !config.groups.contains_key(&gid) {
+        config = controller.query(Some(config.num - 1)).await.ok()?;
+    }
+    Some(config.groups.contains_key(&gid))
 }

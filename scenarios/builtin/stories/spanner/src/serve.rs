@@ -6,8 +6,9 @@ use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::{address, by_group};
+use stormglass_kit::admission::Applicant;
 use stormglass_kit::data_dir::Owner;
-use stormglass_kit::serve::run_in;
+use stormglass_kit::serve::run_as_founder;
 use stormglass_paxos::message::ServerId;
 use stormglass_spanner::server::{Config, run};
 
@@ -26,8 +27,7 @@ pub(crate) struct Serve {
     /// Address to listen on; by default the one in --servers
     #[arg(long, value_name = "ADDR", value_parser = address)]
     listen: Option<String>,
-    /// Directory for the log, and nothing else. A server that has lost it must not be started again: it has forgotten
-    /// its promises
+    /// Directory for the log, and nothing else. A server that has lost it refuses to start
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
 }
@@ -53,12 +53,19 @@ impl Execute for Serve {
             servers.len()
         );
         let listen = listen.unwrap_or(own);
+        let founders = (1..).zip(servers.clone());
         let mut config = Config::new(group, id, groups);
         config.uncertainty = universe.uncertainty;
-        run_in(&data, &Owner { system: "spanner", mark: &mark }, &listen, |address, directory| {
-            config.paxos.address = address;
-            config.paxos.directory = directory;
-            run(config)
-        })
+        let applicant = Applicant { id, address: &listen, directory: &data };
+        run_as_founder(
+            applicant,
+            &Owner { system: "spanner", mark: &mark },
+            founders,
+            |address, directory| {
+                config.paxos.address = address;
+                config.paxos.directory = directory;
+                run(config)
+            },
+        )
     }
 }

@@ -1,7 +1,6 @@
 //! `stormglass client sundr`: reads and changes files.
 
 use std::cell::RefCell;
-use std::fs::File as LockedFile;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -10,7 +9,7 @@ use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_key_files::read_secret;
 use stormglass_kit::Execute;
 use stormglass_kit::client::{NO, OneServer, UNKNOWN, print_result};
-use stormglass_kit::data_dir::{Owner, own};
+use stormglass_kit::data_dir::{Owned, Owner, own};
 use stormglass_kit::load::{LoadCommand, PlainClerk, PlainWorker};
 use stormglass_signature::SecretKey;
 use stormglass_sim::real;
@@ -136,7 +135,7 @@ struct Clerk {
     config: Config,
     client: Option<client::Client>,
     /// The lock on its directory.
-    _lock: LockedFile,
+    _lock: Owned,
 }
 
 impl Clerk {

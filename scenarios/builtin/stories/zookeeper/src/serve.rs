@@ -6,8 +6,9 @@ use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
+use stormglass_kit::admission::Applicant;
 use stormglass_kit::data_dir::Owner;
-use stormglass_kit::serve::run_in;
+use stormglass_kit::serve::run_as_founder;
 use stormglass_zookeeper::server::{self, Config};
 
 #[derive(Args)]
@@ -18,7 +19,7 @@ pub(crate) struct Serve {
     /// Index of this server in --servers, from 0. It listens at that address
     #[arg(long, value_name = "N", default_value_t = 0)]
     id: u32,
-    /// Directory for the log, and nothing else
+    /// Directory for the log, and nothing else. A server that has lost it refuses to start
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
 }
@@ -31,8 +32,12 @@ impl Execute for Serve {
             return Err(CommandError::usage(format!("--id {id}: --servers names {count}, counted from 0")));
         };
         let mark = format!("Server {id} of {count} of `stormglass serve zookeeper` keeps its data here.\n");
-        run_in(&data, &Owner { system: "zookeeper", mark: &mark }, &listen, |_, directory| {
-            server::run(Config { servers, id, directory, ..Config::default() })
-        })
+        let applicant = Applicant { id: id.into(), address: &listen, directory: &data };
+        run_as_founder(
+            applicant,
+            &Owner { system: "zookeeper", mark: &mark },
+            (0..).zip(servers.clone()),
+            |_, directory| server::run(Config { servers, id, directory, ..Config::default() }),
+        )
     }
 }

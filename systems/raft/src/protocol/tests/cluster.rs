@@ -104,6 +104,7 @@ impl Cluster {
     pub(super) fn start(&mut self, id: ServerId, disk: Option<Disk>) {
         let disk = disk.unwrap_or_else(|| self.disks[&id].clone());
         let recovered = Recovered {
+            admitted_at: (0, 0),
             hard: disk.hard_state,
             snapshot: disk.snapshot.clone(),
             snapshot_length: disk.snapshot_bytes.len() as u64,

@@ -182,6 +182,7 @@ impl Server {
     fn new(n: u64, bugs: Bugs) -> Server {
         let disk = cluster::disk(voters(1..=n), 1, &[1, 1]);
         let recovered = Recovered {
+            admitted_at: (0, 0),
             hard: disk.hard_state,
             snapshot: disk.snapshot,
             snapshot_length: 0,

@@ -44,8 +44,8 @@ pub(crate) struct Cluster {
     /// memory are suspended instead [default: 2s for most systems]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     kill_every: Option<Duration>,
-    /// Delete the data directory of each killed server, to see that the check finds lost writes. The output and
-    /// the checkpoint of a job, such as that of mapreduce, are not deleted
+    /// Delete the data directory of each killed server, to see that a replicated system survives that, and
+    /// that the check finds the lost writes of any other. The output and the checkpoint of a job, such as that of mapreduce, are not deleted
     #[arg(long)]
     lose_data: bool,
     /// New directory for data, logs and history; by default a temporary one, which is deleted if the history
@@ -85,7 +85,8 @@ impl Cluster {
         for (name, content) in &deployment.files {
             fs::write(directory.join(name), content)?;
         }
-        let processes = Processes { directory: directory.clone(), servers: Vec::new() };
+        let environment = std::mem::take(&mut deployment.environment);
+        let processes = Processes { directory: directory.clone(), environment, servers: Vec::new() };
         let code = real::block_on(self.run(deployment, processes))??;
         if code != 0 {
             temporary.map(tempfile::TempDir::keep);
@@ -217,6 +218,17 @@ impl Cluster {
         let clock = Stopwatch::start();
         while clock.elapsed() < self.kill_every() {
             sleep(POLL).await;
+            if self.lose_data
+                && let Some(name) = processes.take_refusing()?
+            {
+                print_line(&format!(
+                    "{name} refuses to start without its data, so no other server is killed"
+                ))?;
+                loop {
+                    sleep(POLL).await;
+                    processes.all_run()?;
+                }
+            }
             processes.all_run()?;
         }
         if processes.servers[0].0.is_in_memory && !self.lose_data {

@@ -19,6 +19,9 @@ const STARTUP: Duration = Duration::from_secs(60);
 /// Time for which a server is suspended: longer than its clients wait for a reply.
 const SUSPENSION: Duration = Duration::from_secs(1);
 
+/// The exit code for invalid arguments, such as a directory that has lost its data.
+const USAGE: i32 = 64;
+
 /// A process that is killed when this is dropped.
 pub(super) struct Process(Child);
 
@@ -54,6 +57,7 @@ impl Drop for Process {
 /// The processes of a cluster, and the directory in which they run.
 pub(super) struct Processes {
     pub(super) directory: PathBuf,
+    pub(super) environment: Vec<(&'static str, String)>,
     /// The running servers, in the order in which they were started.
     pub(super) servers: Vec<(Server, Process)>,
 }
@@ -63,6 +67,7 @@ impl Processes {
     pub(super) fn command(&self, line: &str) -> io::Result<Command> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(line.split(' ')).current_dir(&self.directory).stdin(Stdio::null());
+        command.envs(self.environment.iter().cloned());
         Ok(command)
     }
 
@@ -101,6 +106,13 @@ impl Processes {
         sleep(SUSPENSION).await;
         process.signal(Signal::Continue);
         suspended
+    }
+
+    /// Forgets the server that was started last, and returns its name, if it has refused its arguments.
+    pub(super) fn take_refusing(&mut self) -> io::Result<Option<String>> {
+        let Some((_, process)) = self.servers.last_mut() else { return Ok(None) };
+        let has_refused = process.0.try_wait()?.and_then(|status| status.code()) == Some(USAGE);
+        Ok(self.servers.pop_if(|_| has_refused).map(|(server, _)| server.name))
     }
 
     /// Returns an error if any server has exited.
@@ -169,7 +181,11 @@ mod tests {
     #[test]
     fn only_a_worker_that_ends_with_an_error_has_failed() {
         let directory = tempfile::tempdir().unwrap();
-        let mut processes = Processes { directory: directory.path().to_owned(), servers: Vec::new() };
+        let mut processes = Processes {
+            directory: directory.path().to_owned(),
+            environment: Vec::new(),
+            servers: Vec::new(),
+        };
         let mut end = |name: &str, code: u8| {
             let mut child = Command::new("sh").args(["-c", &format!("exit {code}")]).spawn().unwrap();
             child.wait().unwrap();

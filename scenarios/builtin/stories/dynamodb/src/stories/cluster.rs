@@ -109,6 +109,7 @@ fn replicas<S: StateMachine>(
             snapshots: SnapshotPolicy { entries: Some(30), bytes: None },
             storage: raft::storage::Config { segment: 4096, ..config.storage },
             patience: millis(200),
+            trusts_empty_directory: true,
             ..config
         };
         kit::start_server(world, &format!("{name}{id}"), config, raft::server::run)

@@ -49,7 +49,7 @@ impl Cluster {
     pub(super) fn with_server(stage: &Stage, config: server::Config) -> Cluster {
         let base = kit::Cluster::new(stage);
         let config = server::Config { bugs: base.bugs, probe: base.probe.clone(), ..config };
-        let target = config.address.replace("0.0.0.0", "server");
+        let target = format!("server{}", config.address);
         let server = kit::start_server(stage.world(), "server", config, server::run);
         base.check_history(spec::linearizable);
         Cluster { base, server, retry: Retry::default(), target }

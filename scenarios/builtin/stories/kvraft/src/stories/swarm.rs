@@ -17,6 +17,7 @@ pub(super) fn story() -> Story {
         .sometimes("a snapshot was restored")
         .sometimes("a copy was not executed again")
         .sometimes("a put ended as maybe")
+        .sometimes("raft: a server refuses to start without its state")
 }
 
 async fn swarm(stage: Stage) {

@@ -105,6 +105,7 @@ impl Settings {
             patience: self.peer_timeout,
             apply_pause: self.apply_pause,
             queue: self.queue,
+            trusts_empty_directory: true,
             ..server
         }
     }

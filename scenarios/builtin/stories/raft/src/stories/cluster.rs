@@ -19,6 +19,7 @@ use stormglass_sim::time::timeout;
 use stormglass_sim::{NodeId, World};
 
 use super::checksum_machine::{AppliedLog, ChecksumMachine, command};
+use super::replacements::Replacements;
 
 /// Settings of the servers.
 #[derive(Clone)]
@@ -43,6 +44,8 @@ pub struct Plan {
     pub queue: usize,
     /// Extra bytes per snapshot.
     pub bulk: usize,
+    /// Whether servers may lose their disks, after which an operator replaces them.
+    pub has_wipes: bool,
 }
 
 impl Plan {
@@ -67,6 +70,7 @@ impl Plan {
             apply_pause: Duration::ZERO,
             queue: 1024,
             bulk: 0,
+            has_wipes: false,
         }
     }
 
@@ -86,6 +90,7 @@ impl Plan {
             patience: self.patience,
             apply_pause: self.apply_pause,
             queue: self.queue,
+            trusts_empty_directory: !self.has_wipes,
             probe: probe.clone(),
             door: queue.clone(),
             ..config
@@ -135,6 +140,7 @@ pub struct RaftCluster {
     /// The number of servers in the initial configuration.
     pub(super) founders: u64,
     pub(super) heartbeat: Duration,
+    pub(super) has_wipes: bool,
     /// The last value returned by [`fresh`](RaftCluster::fresh).
     last_value: Rc<Cell<u64>>,
 }
@@ -191,11 +197,15 @@ impl RaftCluster {
         let all = 1..=plan.founders + plan.joiners;
         let peers: BTreeMap<ServerId, String> = all.clone().map(|id| (id, format!("s{id}:7000"))).collect();
         let (mut servers, mut nodes) = (Vec::new(), Vec::new());
+        let replacements = Replacements::default();
         for id in all {
             let protocol = protocol::Config { id, ..plan.protocol.clone() };
             let queue = ProposalQueue::new();
             let config = plan.configure(make(protocol, peers.clone()), &probe, &queue);
-            nodes.push(kit::start_server(world, &format!("s{id}"), config, server::run));
+            let replacements = replacements.clone();
+            nodes.push(
+                world.node(&format!("s{id}"), move || replacements.supervise(config.clone(), server::run)),
+            );
             servers.push(Server { id, queue });
         }
         let checked = probe.clone();
@@ -228,6 +238,7 @@ impl RaftCluster {
             nodes: Servers::new(world, nodes),
             founders: plan.founders,
             heartbeat: plan.protocol.heartbeat,
+            has_wipes: plan.has_wipes,
             last_value: Rc::default(),
         }
     }

@@ -25,7 +25,8 @@ async fn generic(stage: Stage) {
         protocol::Config { check_quorum: false, observed: false, ..Plan::of(&stage, SERVERS).protocol };
     let cluster = stage.cluster().nodes("s", SERVERS, move |id| {
         let peers = BTreeMap::from_iter((1..).zip(addresses_of("s", 1..=SERVERS)));
-        server::run(list::server::config(protocol::Config { id, ..protocol.clone() }, peers))
+        let config = list::server::config(protocol::Config { id, ..protocol.clone() }, peers);
+        server::run(server::Config { trusts_empty_directory: true, ..config })
     });
     let connect =
         async |first| Ok(Clerk::new(addresses_of("s", (first..=SERVERS).chain(1..first)), Config::default()));

@@ -19,6 +19,7 @@ mod partitions;
 mod rare_pairs;
 mod reads;
 mod recovery;
+pub(crate) mod replacements;
 mod scripted;
 mod server;
 mod snapshots;

@@ -19,6 +19,7 @@ pub(super) fn story() -> Story {
         .sometimes("a server restarted")
         .sometimes("the membership changed")
         .sometimes("a read was served")
+        .sometimes("raft: a server refuses to start without its state")
 }
 
 async fn swarm(stage: Stage) {
@@ -63,7 +64,7 @@ pub fn draw_plan(stage: &Stage) -> Plan {
     match focus(stage) {
         Focus::Progress => return plan,
         Focus::Members => plan.joiners = stage.setting("spare servers", [0, 2]),
-        Focus::Safety => {}
+        Focus::Safety => plan.has_wipes = plan.founders % 2 == 1 && stage.setting("wipes", [false, true]),
     }
     // An even number of voters tolerates no more failures than one fewer, so the last server often only learns.
     plan.learners =
@@ -84,6 +85,9 @@ pub fn cluster_test(servers: &RaftCluster, weather: Weather) -> Cluster {
     let mut weather = weather.with(Kind::Delays).max_down(stage.setting("max down", [1, 2, 9]));
     if focus(stage) != Focus::Progress {
         weather = weather.running_clocks();
+    }
+    if servers.has_wipes {
+        weather = weather.with(Kind::Wipes);
     }
     // The servers may refuse any of these requests, so the actions always succeed and the invariants check their effects.
     let action = |act: fn(&RaftCluster, usize)| {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::TryFutureExt;
 use stormglass_base::retry::{Backoff, Retry};
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
@@ -20,14 +21,14 @@ use stormglass_shardkv::client::{
 };
 use stormglass_shardkv::message::{Config, Gid};
 use stormglass_shardkv::protocol::LeaseConfig;
-use stormglass_shardkv::server::{ControllerConfig, GroupConfig, run};
+use stormglass_shardkv::server::{ControllerConfig, Error, GroupConfig, run};
 use stormglass_shardkv::spec::{self, Observation, Probe};
 use stormglass_sim::rand::below;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 
 use super::client::Client;
-use super::plan::{Design, Plan, members};
+use super::plan::{Design, Plan, RaftOperator, members};
 
 /// A server, in all its incarnations.
 #[derive(Clone)]
@@ -70,14 +71,10 @@ impl Cluster {
             Design::Followers(servers) => {
                 let controller =
                     ControllerConfig { bugs, probe: probe.clone(), ..ControllerConfig::new(plan.shards) };
+                let operator = RaftOperator::new(stage, &plan);
                 controllers = members("m", servers, |id, peers| {
                     let server = plan.dress(controller.server(plan.protocol(id), peers));
-                    (
-                        server.door.clone(),
-                        world.node(&format!("m{id}"), move || {
-                            kit::supervise(server.clone(), raft::server::run)
-                        }),
-                    )
+                    (server.door.clone(), operator.start(&format!("m{id}"), server, raft::server::run))
                 });
             }
             Design::Store => {
@@ -127,12 +124,17 @@ impl Cluster {
         if group.founder {
             self.probe.observe(|| Observation::Founded { gid, shards: self.plan.shards });
         }
+        let operator = RaftOperator::new(&self.stage, &self.plan);
         let started = members(&format!("g{gid}s"), self.plan.size(gid), |id, peers| {
-            let server = self.plan.dress(group.server(self.plan.protocol(id), peers));
-            let (queue, group) = (server.door.clone(), group.clone());
-            let runs =
-                move || kit::supervise((group.clone(), server.clone()), |(group, server)| run(group, server));
-            (queue, self.world.node(&format!("g{gid}s{id}"), runs))
+            let (server, group) =
+                (self.plan.dress(group.server(self.plan.protocol(id), peers)), group.clone());
+            let runs = move |server| {
+                run(group.clone(), server).map_err(|error| match error {
+                    Error::Raft(error) => error,
+                    other @ Error::Shards { .. } => raft::server::Error::Broken(other.to_string()),
+                })
+            };
+            (server.door.clone(), operator.start(&format!("g{gid}s{id}"), server, runs))
         });
         self.groups.borrow_mut().insert(gid, started);
     }

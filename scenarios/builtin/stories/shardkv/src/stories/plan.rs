@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use stormglass_harness::Stage;
+use stormglass_kit as kit;
 use stormglass_raft::message::ServerId;
 use stormglass_raft::protocol::{self, ReadProof};
 use stormglass_raft::server::{self, ProposalQueue, SnapshotPolicy};
+use stormglass_raft::spec::Probe;
 use stormglass_raft::storage;
 use stormglass_shardkv::message::Gid;
 use stormglass_shardkv::protocol::{LeaseConfig, Limits};
 use stormglass_sim::NodeId;
-use stormglass_stories_raft::with_small_limits;
+use stormglass_stories_raft::{Replacements, with_small_limits};
 
 use super::cluster::{Member, REPLY};
 
@@ -45,6 +48,8 @@ pub(super) struct Plan {
     pub(super) lease: Option<LeaseConfig>,
     /// Whether the store of [`Design::Store`] survives a crash.
     pub(super) is_store_durable: bool,
+    /// Whether servers may lose their disks, after which an operator replaces them.
+    pub(super) has_wipes: bool,
 }
 
 impl Plan {
@@ -68,6 +73,7 @@ impl Plan {
             patience: REPLY,
             lease: None,
             is_store_durable: false,
+            has_wipes: false,
         }
     }
 
@@ -104,8 +110,36 @@ impl Plan {
             snapshots: SnapshotPolicy { entries: self.snapshots, bytes: None },
             storage: storage::Config { segment: 4096, ..storage::Config::default() },
             patience: self.heartbeat * 3,
+            trusts_empty_directory: !self.has_wipes,
             ..server
         }
+    }
+}
+
+/// Runs the servers of one group, or of the controller.
+pub(super) struct RaftOperator {
+    stage: Stage,
+    replacements: Replacements,
+    /// Raft's own observer is only worth its cost where a server may lose its disk.
+    probe: Probe,
+}
+
+impl RaftOperator {
+    pub(super) fn new(stage: &Stage, plan: &Plan) -> RaftOperator {
+        let probe = if plan.has_wipes { kit::observer(stage) } else { Probe::disabled() };
+        RaftOperator { stage: stage.clone(), replacements: Replacements::default(), probe }
+    }
+
+    /// Starts a node on which `run` runs a server.
+    pub(super) fn start<S: 'static, F: Future<Output = Result<(), server::Error>> + 'static>(
+        &self,
+        name: &str,
+        mut config: server::Config<S>,
+        run: impl Fn(server::Config<S>) -> F + Clone + 'static,
+    ) -> NodeId {
+        (config.probe, config.protocol.bugs) = (self.probe.clone(), kit::planted_bugs(&self.stage));
+        let replacements = self.replacements.clone();
+        self.stage.world().node(name, move || replacements.supervise(config.clone(), run.clone()))
     }
 }
 

@@ -5,6 +5,7 @@ use futures::FutureExt;
 use futures::future::join_all;
 use stormglass_base::retry::Retry;
 use stormglass_harness::cluster::Cluster as ClusterTest;
+use stormglass_harness::weather::Kind;
 use stormglass_harness::{Stage, Story};
 use stormglass_raft::protocol::ReadProof;
 use stormglass_shardkv::message::ConfigChange;
@@ -39,6 +40,9 @@ async fn swarm(stage: &Stage, controllers_compete: bool) {
     if servers.plan.lease.is_some() {
         weather = weather.running_clocks();
     }
+    if servers.plan.has_wipes {
+        weather = weather.with(Kind::Wipes);
+    }
     let mut cluster = stage.cluster().weather(weather);
     cluster = if controllers_compete { compete(cluster, &servers) } else { follow(cluster, &servers) };
     for &gid in &servers.plan.groups {
@@ -65,6 +69,8 @@ fn draw_plan(stage: &Stage, controllers_compete: bool) -> Plan {
     let usual = if controllers_compete { Plan::store() } else { Plan::followers() };
     let mut plan = usual.members(stage.setting("servers per group", [1, 1, 1, 1, 1, 3]));
     plan.is_store_durable = true;
+    // The store in which controllers compete is one server, which cannot survive the loss of its disk.
+    plan.has_wipes = plan.members == 3 && !controllers_compete && stage.setting("wipes", [false, true, true]);
     plan.groups = (1..=stage.setting("groups", [2, 3])).collect();
     plan.shards = stage.setting("shards", [1, 2, 3, 6]);
     plan.snapshots = stage.setting("entries per snapshot", [None, Some(20), Some(3)]);

@@ -142,6 +142,7 @@ fn start(stage: &Stage, name: &str, voters: u64, adjust: Adjust<'_>) -> Script {
         Tape(shown.clone())
     });
     (config.initial.voters, config.patience) = ((1..=voters).collect(), PATIENCE);
+    config.trusts_empty_directory = true;
     adjust(&mut config);
     let (queue, settings) = (config.door.clone(), config.protocol.clone());
     let peers_node = world.node(&format!("{name}-peers"), move || {

@@ -132,6 +132,7 @@ impl Host {
             machine.clone()
         });
         config.storage.directory = DIRECTORIES[world.stream("directory").below(3) as usize].into();
+        config.trusts_empty_directory = true;
         adjust(&mut config);
         let (started, stopped) = (config.clone(), error.clone());
         let node = world.node(&format!("s{id}"), move || {
