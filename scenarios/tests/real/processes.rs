@@ -8,9 +8,6 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-/// Number of polls after which a test fails: they take a minute.
-const MAX_POLLS: u32 = 6000;
-
 /// The token of the MapReduce jobs whose workers the test starts itself.
 const TOKEN: &str = "of-the-tests";
 
@@ -18,7 +15,8 @@ const TOKEN: &str = "of-the-tests";
 #[track_caller]
 #[expect(clippy::disallowed_methods, reason = "waits for other processes, outside every world")]
 pub(crate) fn until<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
-    for _ in 0..MAX_POLLS {
+    let clock = stormglass_harness::internal::Stopwatch::start();
+    while clock.elapsed() < Duration::from_secs(60) {
         if let Some(answer) = ask() {
             return answer;
         }

@@ -118,7 +118,7 @@ fn search(path: &Path, text: &[u8], found: &mut Vec<PathBuf>) {
 }
 
 fn reports(name: &str) -> String {
-    format!("--from 1 --seeds 1 --jobs 1 --junit {name}.xml --markdown {name}.md --html {name}-pages")
+    format!("--from 1 --seeds 1 --jobs 1 --junit {name}.xml --markdown {name}.md")
 }
 
 fn can_run() -> bool {
@@ -132,7 +132,7 @@ fn no_secret_is_left_in_the_project_or_printed() {
     }
     let machine = Machine::new();
     for story in ["s", "app"] {
-        let fuzz = format!("fuzz {story}.toml {} --json {story}.json", reports(story));
+        let fuzz = format!("fuzz {story}.toml {} --json {story}.json --html {story}-pages", reports(story));
         machine.stormglass(&fuzz).has(1, &["exit code 3", "may be private", "/.env"]);
         let finding = format!("findings/{story}.toml-1.json");
         let replay = format!("replay {finding} --logs --html {story}.html");

@@ -79,10 +79,20 @@ pub fn serve(peers: BTreeMap<ServerId, String>) -> Serve {
         server.on(move |_, order: Order| {
             let (queue, peers) = (queue.clone(), peers.clone());
             async move {
-                if let Some(id) = silent_voter(&queue, &peers, &order).await {
-                    return Obeyed::Refused(format!(
-                        "server {id} does not answer: start it before it becomes a voter"
-                    ));
+                if let Order::Replace(voters) = &order {
+                    // A server that begins to lead in this moment must not execute the order unchecked.
+                    let status = match queue.status() {
+                        Some(status) if status.leads => status,
+                        other => {
+                            let leader = other.and_then(|status| peers.get(&status.leader?).cloned());
+                            return Obeyed::Elsewhere(leader);
+                        }
+                    };
+                    if let Some(id) = first_silent(voters - &status.configuration.voters, &peers).await {
+                        return Obeyed::Refused(format!(
+                            "server {id} does not answer: start it before it becomes a voter"
+                        ));
+                    }
                 }
                 match execute(&queue, order).await {
                     Ok(index) => Obeyed::Done(index),
@@ -98,21 +108,15 @@ pub fn serve(peers: BTreeMap<ServerId, String>) -> Serve {
     })
 }
 
-/// Returns a server that `order` would make a voter although it is not running. It would never be admitted, because a
-/// voter without state is taken for one that has lost it.
-async fn silent_voter(
-    queue: &ProposalQueue,
-    peers: &BTreeMap<ServerId, String>,
-    order: &Order,
-) -> Option<ServerId> {
-    let Order::Replace(voters) = order else { return None };
-    let status = queue.status().filter(|status| status.leads)?;
+/// Returns one of these future voters that is not running. It would never be admitted, because a voter without state is
+/// taken for one that has lost it.
+async fn first_silent(voters: BTreeSet<ServerId>, peers: &BTreeMap<ServerId, String>) -> Option<ServerId> {
     let deadline = Instant::now() + REPLY;
-    for id in voters.difference(&status.configuration.voters) {
-        let Some(address) = peers.get(id) else { return Some(*id) };
+    for id in voters {
+        let Some(address) = peers.get(&id) else { return Some(id) };
         while !matches!(rpc::call(address, &Inspect, REPLY).await, Ok(Some(_))) {
             if Instant::now() >= deadline {
-                return Some(*id);
+                return Some(id);
             }
             sleep(PAUSE).await;
         }

@@ -42,9 +42,17 @@ impl Disk {
         let (path, len) = (self.path_of(handle), buffer.len() as u64);
         let result = self.read_inner(handle, &path, buffer, offset, draw);
         if let Ok(count @ 1..) = result {
-            self.recorder.detail(|| preview(&buffer[..count]));
+            self.show_bytes(handle, &buffer[..count]);
         }
         self.recorder.note("read", &path, (offset, len), result, |count| *count as u64)
+    }
+
+    fn show_bytes(&mut self, handle: Handle, bytes: &[u8]) {
+        if self.recorder.is_detailed
+            && !self.opened(handle).is_ok_and(|open| self.host_copies.contains(&open.ino.0))
+        {
+            self.recorder.detail(|| preview(bytes));
+        }
     }
 
     fn read_inner(
@@ -114,7 +122,7 @@ impl Disk {
     fn write_once(&mut self, write: &Write<'_>, draw: &mut dyn Draw) -> io::Result<usize> {
         let path = self.path_of(write.handle);
         let result = self.write_inner(write, &path, draw);
-        self.recorder.detail(|| preview(write.data));
+        self.show_bytes(write.handle, write.data);
         self.recorder
             .note("write", &path, (write.offset, write.data.len() as u64), result, |count| *count as u64)
     }

@@ -16,7 +16,7 @@ use super::write_back_errors::{ErrorCursor, WriteBackErrors};
 use crate::inputs::Preloaded;
 use crate::model::link::{Latency, nanos};
 use crate::model::random::Ratio;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::rc::Rc;
@@ -114,6 +114,8 @@ pub struct Disk {
     pub(crate) relied_on: Option<FileSystem>,
     /// The copies of host files that no program has opened yet, by inode number.
     pub(crate) unopened: BTreeMap<u64, Preloaded>,
+    /// The inode numbers of all copies of host files. They may hold secrets, so a trace does not show their bytes.
+    pub(crate) host_copies: BTreeSet<u64>,
 }
 
 impl Default for Disk {
@@ -152,6 +154,7 @@ impl Disk {
             ext4: None,
             relied_on: None,
             unopened: BTreeMap::new(),
+            host_copies: BTreeSet::new(),
         }
     }
 
@@ -236,9 +239,9 @@ impl Disk {
         self.recorder.take()
     }
 
-    /// Sets whether events get details for a trace.
-    pub(crate) fn record_details(&mut self, on: bool) {
-        self.recorder.is_detailed = on;
+    /// Sets whether events get details for a trace. Returns the earlier setting.
+    pub(crate) fn record_details(&mut self, on: bool) -> bool {
+        std::mem::replace(&mut self.recorder.is_detailed, on)
     }
 
     /// Passes the recorded events to `act`, each with its detail, and forgets them.

@@ -70,6 +70,7 @@ impl Disk {
             pages.restart();
         }
         self.tree.node_mut(Ino(number)).attributes.is_metacopy = false;
+        self.host_copies.insert(number);
     }
 
     /// Ties an inode to the entry of the lower layer that it covers, which stays hidden wherever the inode moves.

@@ -153,6 +153,7 @@ impl Disk {
         self.ext4 = self.ext4.is_some().then(Box::default);
         self.handles.clear();
         self.unopened.clear();
+        self.host_copies.clear();
         self.unfinished.clear();
         self.account_all();
         self.write_back_errors = WriteBackErrors::default();

@@ -125,10 +125,13 @@ impl Handle {
     pub(crate) fn install(&self, disk: &mut Disk) -> Result<(), String> {
         for file in &self.program.files {
             let path = self.program.on_node(&file.path);
-            options::write_file(disk, &path, &file.content)
-                .map_err(|error| format!("cannot write {} to its disk: {error}", path.display()))?;
+            let is_detailed = disk.record_details(false);
+            let written = options::write_file(disk, &path, &file.content);
+            disk.record_details(is_detailed);
+            written.map_err(|error| format!("cannot write {} to its disk: {error}", path.display()))?;
             if let (Ok(number), Some(source)) = (disk.number(&path), &file.source) {
                 disk.unopened.insert(number, source.clone());
+                disk.host_copies.insert(number);
             }
             let is_executable = file.content.starts_with(b"#!") || file.content.starts_with(b"\x7fELF");
             // The root of a container keeps the owner that its image gives it.
