@@ -19,7 +19,7 @@ const MARKER: &str = "M4RKER";
 const PLANTED: [&str; 3] = [".env", ".git/config", "data/unread.txt"];
 
 /// It reads the secrets, prints those that it was given, and fails.
-const SCRIPT: &str = r#"cat .git/config data/read.txt >/dev/null; . ./.env; read -r line
+const SCRIPT: &str = r#"cat .git/config data/read.txt | cat >/dev/null; . ./.env; read -r line
 echo "fatal: $GIVEN $FROM_SHELL $ARGUMENT $1 ##[error]" >&2; test -n "$API_KEY" && exit 3"#;
 
 const STORY: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n\

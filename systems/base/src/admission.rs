@@ -34,10 +34,8 @@ use crate::server_error::ServerError;
 use crate::storage::log::{LogError, io_error, replace_file};
 use crate::storage::records;
 
-/// The file in a server's directory that has its [`Record`]. Like the mark of `stormglass serve`, whose name begins
-/// with [`PREFIX`] too, it is not part of the server's log.
+/// The file in a server's directory that has its [`Record`].
 const FILE: &str = "stormglass-admission";
-const PREFIX: &str = "stormglass-";
 
 /// The timeout of a question to another server.
 pub const REPLY: Duration = Duration::from_secs(1);
@@ -119,8 +117,8 @@ impl Applicant<'_> {
             (Some(Record::Admitted { has_log: true, .. }), false) => return Err(self.lost()),
             (Some(Record::Admitted { admission, .. }), _) => Some(admission),
             // Releases before rosters admitted every server.
-            (_, true) => Some(Admission::default()),
-            (_, false) => None,
+            (None, true) => Some(Admission::default()),
+            (None | Some(Record::Waiting { .. }), _) => None,
         })
     }
 
@@ -256,11 +254,12 @@ pub fn answer(server: &mut Server, directory: &Path) {
     });
 }
 
-/// Returns whether a directory has files of the server itself.
+/// Returns whether a directory has a log or a snapshot. Other files, such as `.gitkeep`, say nothing.
 async fn has_log(directory: &Path) -> Result<bool, LogError> {
     match fs::read_dir(directory).await {
-        // A file system creates `lost+found` at its root.
-        Ok(entries) => Ok(entries.iter().any(|it| !it.name.starts_with(PREFIX) && it.name != "lost+found")),
+        Ok(entries) => {
+            Ok(entries.iter().any(|it| it.name.starts_with("log") || it.name.starts_with("snapshot")))
+        }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
         Err(error) => Err(io_error("list", directory)(error)),
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use stormglass_base::retry::Retry;
-use stormglass_harness::internal::{CommandError, CommandResult, duration, print_line, span};
+use stormglass_harness::internal::{CommandError, CommandResult, duration, print_data, span};
 use stormglass_sim::net::lookup_host;
 
 use crate::addresses::address;
@@ -18,7 +18,7 @@ pub const UNKNOWN: u8 = 3;
 
 /// Prints the result of an operation, and returns its exit code.
 pub fn print_result(text: &str, code: u8) -> CommandResult {
-    print_line(text)?;
+    print_data(text)?;
     Ok(code)
 }
 

@@ -104,7 +104,11 @@ impl Store {
     }
 
     pub(super) fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
-        write_below(&self.folder, Path::new(name), content)
+        write_below(
+            &self.folder,
+            Path::new(name),
+            secrets::mask(&String::from_utf8_lossy(content)).as_bytes(),
+        )
     }
 
     /// Returns the text of a file, if the run has written it.

@@ -18,11 +18,12 @@ use super::subject::{InputSource, RunArgs, SelectedRun};
 use crate::campaign::{Limits, RunRequest, SavedRun, Workers, has_same_simulator, unused_streams};
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report::titles;
-use crate::run::Catalog;
 use crate::run::inputs::changes::files_read_from_host;
+use crate::run::{Catalog, inputs};
 use crate::support::exit::INTERNAL;
 use crate::support::{
-    CommandResult, FileKind, LIKELY_CAUSE, WIDTH, from_bytes, print_json, print_line, print_note, printable,
+    CommandResult, FileKind, LIKELY_CAUSE, WIDTH, cache, from_bytes, print_json, print_line, print_note,
+    printable,
 };
 
 #[derive(Args)]
@@ -63,6 +64,11 @@ struct ReplayJson<'a> {
     verification: Option<&'a Verification>,
 }
 
+fn inputs_line(manifest: &inputs::Manifest) -> String {
+    let except = if manifest.lacking.is_empty() { "" } else { ", except for the private ones" };
+    format!("  inputs:  as recorded, {} files{except}", manifest.contents().count())
+}
+
 impl ReplayCommand {
     /// Repeats the run, verifies a fix if the finding's failure is gone, and then prints and writes the results.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
@@ -76,14 +82,7 @@ impl ReplayCommand {
         let fault_free = FaultFreeRun::new(request, limits, self.html.as_deref())?;
         let (outcome, trace) = self.make_run(fault_free.logged_request(), selected.finding(), stories)?;
         let (outcome, trace) = (&outcome, trace.as_deref());
-        let is_trace_saved = match replace_trace(&trace_path, trace) {
-            // The finding may lie in a read-only folder, such as a mounted artifact.
-            Err(error) if self.trace.is_none() => {
-                print_note(format!("the trace is not saved, so choose a file with --trace: {error}"));
-                false
-            }
-            saved => saved.map(|()| true)?,
-        };
+        let trace_path = self.save_trace(trace_path, outcome, trace)?;
         if let Some(path) = &self.pcap {
             super::pcap::write(path, trace)?;
         }
@@ -116,15 +115,9 @@ impl ReplayCommand {
             {
                 print_line("  the failure of the finding was reproduced")?;
             }
-            if let Some(manifest) = &source.recording {
-                let except = if manifest.lacking.is_empty() { "" } else { ", except for the private ones" };
-                print_line(&format!(
-                    "  inputs:  as recorded, {} files{except}",
-                    manifest.contents().count()
-                ))?;
-            }
-            if is_trace_saved {
-                print_line(&trace_line(outcome, &trace_path))?;
+            source.recording.as_ref().map_or(Ok(()), |manifest| print_line(&inputs_line(manifest)))?;
+            if let Some(path) = &trace_path {
+                print_line(&trace_line(outcome, path))?;
             }
             if let Some(line) = excerpt.debug_line(&run_arguments) {
                 print_line(&line)?;
@@ -152,6 +145,32 @@ impl ReplayCommand {
             print_note(difference);
         }
         Ok(verification.verdict(outcome).exit_code())
+    }
+
+    /// Writes the trace, usually to `path`. Returns where it is, unless a default path could not be written.
+    fn save_trace(
+        &self,
+        mut path: PathBuf,
+        outcome: &RunResult,
+        trace: Option<&str>,
+    ) -> CommandResult<Option<PathBuf>> {
+        // The folder of findings gets uploaded, and a trace shows what programs pass through pipes and sockets.
+        if self.trace.is_none()
+            && outcome.profile.is_loaded_from_file()
+            && inputs::has_private(&outcome.story)
+        {
+            // If the folder cannot be created, writing the trace says so.
+            _ = cache::private_folder();
+            path = cache::private_path(&path.file_name().unwrap_or_default().to_string_lossy());
+        }
+        match replace_trace(&path, trace) {
+            // The finding may lie in a read-only folder, such as a mounted artifact.
+            Err(error) if self.trace.is_none() => {
+                print_note(format!("the trace is not saved, so choose a file with --trace: {error}"));
+                Ok(None)
+            }
+            saved => saved.map(|()| Some(path)),
+        }
     }
 
     /// Runs the request, and returns its outcome and its trace.

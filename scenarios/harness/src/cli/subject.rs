@@ -220,13 +220,7 @@ impl RunArgs {
             && (wanted == Some(InputArgs::Recorded) || (wanted.is_none() && !tries_fix()))
         {
             manifest.verify().map_err(|error| self.unusable_recording(error))?;
-            if let Some(names) = listed(manifest.lacking.iter().map(|query| &query.name)) {
-                print_note(format!(
-                    "this machine lacks the finding's private inputs, and uses its own where it has them: {names};\n    \
-                     `bundle` packs them on the machine that saved the finding"
-                ));
-                source.has_other_inputs = true;
-            }
+            source.has_other_inputs = note_lacking(&manifest);
             if let Some(names) = changed_variables {
                 print_note(format!(
                     "using the recorded values of {names}; `--inputs current` uses those of your shell"
@@ -348,4 +342,14 @@ impl SelectedRun {
         let request = &mut RunRequest { timeout, ..request };
         Ok(run_with_retries(&story, request, move |sim| sim.visit_at(time, visitor)))
     }
+}
+
+/// Names the private inputs of a finding that this machine lacks. Returns whether there are any.
+fn note_lacking(manifest: &Manifest) -> bool {
+    let Some(names) = listed(manifest.lacking.iter().map(|query| &query.name)) else { return false };
+    print_note(format!(
+        "this machine lacks the finding's private inputs, and uses its own where it has them: {names};\n    \
+         `bundle` packs them on the machine that saved the finding"
+    ));
+    true
 }

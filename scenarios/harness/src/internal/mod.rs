@@ -46,8 +46,8 @@ pub use crate::support::prefix::set_prefix;
 pub use crate::support::test_program::TestProgram;
 pub use crate::support::{
     CommandError, CommandResult, FileKind, HISTORY_HEADER, LogLevel, LogLine, Stopwatch, bytes,
-    bytes_or_zero, cache, ci_log, cut, date, duration, duration_or_zero, os, print_json, print_json_text,
-    print_line, print_note, printable, secrets, shell_word, span, wrapped,
+    bytes_or_zero, cache, ci_log, cut, date, duration, duration_or_zero, os, print_data, print_json,
+    print_json_text, print_line, print_note, printable, secrets, shell_word, span, wrapped,
 };
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 pub use crate::weather::conditions::{Condition as SeedCondition, Dimension};

@@ -41,7 +41,7 @@ pub use self::shell::shell_word;
 pub(crate) use self::streams::{
     EPISODES, RandomStream, WORKLOAD_PHASES, is_kept_by_shrinker, planned_fault_stream,
 };
-pub use self::terminal::{cut, print_json, print_json_text, print_line, print_note, printable};
+pub use self::terminal::{cut, print_data, print_json, print_json_text, print_line, print_note, printable};
 pub(crate) use self::terminal::{print_ci_commands, print_wrapped_note, reserve_stdout};
 pub use self::units::{bytes, bytes_or_zero, date, duration, duration_or_zero, span};
 pub(crate) use self::units::{counted, nanos, pace, plural, real_time};

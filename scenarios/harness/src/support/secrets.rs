@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::{MutexGuard, PoisonError};
 
 use stormglass_checker::Sort;
@@ -14,6 +15,12 @@ const WORDS: [&str; 14] = [
     "auth", "cred", "dsn", "key", "netrc", "npmrc", "pass", "pin", "private", "pw", "pypirc", "secret",
     "token", "url",
 ];
+
+/// The length of the shortest beginning of a value that is masked where a text was cut.
+const PIECE: usize = 8;
+
+/// The length from which any part of a value is masked. Shorter ones, such as `postgres://`, occur elsewhere too.
+const LONG_PART: usize = 24;
 
 struct Secrets {
     /// The name of each value.
@@ -45,7 +52,12 @@ pub(crate) fn has_secret_name(name: &str) -> bool {
 /// Returns whether a value can be told from ordinary text. Masking `debug` or `/usr/bin` would garble every report.
 fn is_distinctive(name: &str, value: &str) -> bool {
     let is_word = value.chars().all(|c| c.is_ascii_lowercase() || c == '-' || c == '_');
-    if has_secret_name(name) {
+    // `MAX_TOKENS=1000` is no secret, unlike a PIN.
+    let is_number = value.chars().all(|c| c.is_ascii_digit());
+    let is_amount = is_number
+        && value.len() < 8
+        && !["PIN", "PASS", "PW"].iter().any(|it| name.to_uppercase().contains(it));
+    if has_secret_name(name) && !is_amount {
         value.len() >= if is_word { 12 } else { 4 }
     } else {
         value.len() >= 8 && !is_word && !value.starts_with('/')
@@ -74,18 +86,63 @@ fn masked_values() -> Vec<(String, String)> {
     hidden
 }
 
+/// Returns the ranges of a text that show a value: all of it, a long part, or a beginning that was cut off. A short
+/// value must stand alone, or it would be found in digests and other numbers.
+fn occurrences(text: &str, value: &str) -> Vec<Range<usize>> {
+    let (all, secret) = (text.as_bytes(), value.as_bytes());
+    let mut found: Vec<Range<usize>> = Vec::new();
+    for (offset, piece) in pieces(value) {
+        for (at, _) in text.match_indices(piece) {
+            let before =
+                all[..at].iter().rev().zip(secret[..offset].iter().rev()).take_while(|(a, b)| a == b).count();
+            let after = all[at..].iter().zip(&secret[offset..]).take_while(|(a, b)| a == b).count();
+            let range = boundary_before(text, at - before)..boundary_before(text, at + after);
+            let (left, right) = (&text[..range.start], &text[range.end..]);
+            let stands_alone =
+                !left.ends_with(char::is_alphanumeric) && !right.starts_with(char::is_alphanumeric);
+            let is_whole = range.len() == value.len() && (value.len() >= PIECE || stands_alone);
+            let is_cut = before == offset
+                && ["…", "..."].iter().any(|it| right.trim_start_matches('"').starts_with(it));
+            if is_whole || is_cut || range.len() >= LONG_PART {
+                found.push(range);
+            }
+        }
+    }
+    found.order_by_key(|range| range.start);
+    found
+}
+
+/// Returns the last boundary of a character that is not after `index`.
+fn boundary_before(text: &str, index: usize) -> usize {
+    (0..=index).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0)
+}
+
+/// Splits a value into the pieces that are searched for, each with its offset.
+fn pieces(value: &str) -> impl Iterator<Item = (usize, &str)> {
+    let starts =
+        (0..=value.len().saturating_sub(PIECE)).step_by(PIECE).map(|start| boundary_before(value, start));
+    starts.map(|start| (start, &value[start..boundary_before(value, start + PIECE)]))
+}
+
 fn replace<'a>(text: &'a str, values: &[(String, String)]) -> Cow<'a, str> {
     let mut text = Cow::Borrowed(text);
     for (value, name) in values {
-        if text.contains(value) {
-            text = Cow::Owned(text.replace(value, name));
+        let (mut masked, mut end) = (String::new(), 0);
+        for range in occurrences(&text, value) {
+            if range.start >= end {
+                masked.extend([&text[end..range.start], name]);
+            }
+            end = end.max(range.end);
+        }
+        if end > 0 {
+            text = Cow::Owned(masked + &text[end..]);
         }
     }
     text
 }
 
 /// Replaces each secret value in a text by `${NAME}`.
-pub(crate) fn mask(text: &str) -> Cow<'_, str> {
+pub fn mask(text: &str) -> Cow<'_, str> {
     replace(text, &masked_values())
 }
 
@@ -93,7 +150,9 @@ pub(crate) fn mask(text: &str) -> Cow<'_, str> {
 pub(crate) fn mask_json(json: String) -> String {
     let values = masked_values();
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
-    let occurs = |(value, _): &(String, String)| json.contains(quoted(value).trim_matches('"'));
+    let occurs = |(value, _): &(String, String)| {
+        pieces(value).any(|(_, piece)| json.contains(quoted(piece).trim_matches('"')))
+    };
     if !values.iter().any(occurs) {
         return json;
     }
@@ -127,6 +186,18 @@ mod tests {
             mask_json(json.to_owned()),
             r#"{"at":93718,"text":"pin ${DB_PIN}","other":"\n7\"quoted\\Q ${ACCOUNT}"}"#
         );
+    }
+
+    #[test]
+    fn parts_of_long_values_are_masked_and_short_ones_only_as_words() {
+        let token = "eyJhbGciOiJSUzI1NiIsImtpZCI6IjE2In0.eyJzdWIiOiJ4In0.Qé7w";
+        add("JWT", token);
+        add("MAX_TOKENS", "1000");
+        add("CARD_PIN", "4711");
+        assert_eq!(mask(&format!("got {}", &token[..30])), "got ${JWT}");
+        assert_eq!(mask(&format!("{}… and …{}!", &token[..9], &token[20..])), "${JWT}… and …${JWT}!");
+        assert_eq!(mask(&token[..12]), &token[..12]);
+        assert_eq!(mask("1000 rows, 0xab4711cd, 4711"), "1000 rows, 0xab4711cd, ${CARD_PIN}");
     }
 
     #[test]

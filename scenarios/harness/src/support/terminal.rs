@@ -22,6 +22,11 @@ pub fn print_line(text: &str) -> io::Result<()> {
     print_ci_commands(&inert(text))
 }
 
+/// Prints data that the user has stored. It may be piped, so it is escaped only in CI.
+pub fn print_data(text: &str) -> io::Result<()> {
+    print_ci_commands(&String::from_utf8_lossy(&super::ci_log::inert_in_ci(text.as_bytes())))
+}
+
 /// Prints lines that the CI service is meant to obey.
 pub(crate) fn print_ci_commands(text: &str) -> io::Result<()> {
     let text = text.trim_end_matches('\n');

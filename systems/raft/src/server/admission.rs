@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_base::admission::{self, Admission, Applicant, PAUSE, REPLY, Witnesses};
 use stormglass_base::requests;
 use stormglass_sim::net::rpc;
-use stormglass_sim::time::sleep;
+use stormglass_sim::time::{Instant, sleep};
 
 use super::{Config, Error, SubmitError};
 use crate::bugs::Bug;
@@ -68,7 +68,12 @@ fn witnesses<S>(config: &Config<S>) -> Witnesses {
 /// Asks the other servers in turn until a leader decides.
 async fn join<S>(config: &Config<S>) -> Option<Admission> {
     let request = Admit { cluster: config.cluster, id: config.protocol.id };
+    let mut warn_at = Some(Instant::now() + 2 * REPLY);
     loop {
+        if warn_at.take_if(|at| *at <= Instant::now()).is_some() {
+            let directory = config.storage.directory.display();
+            tracing::warn!("{directory} has no data, so this server waits until a leader admits it");
+        }
         for (_, address) in config.peers.iter().filter(|(id, _)| **id != request.id) {
             match rpc::call(address, &request, REPLY.max(config.patience)).await {
                 Ok(Decision::Admitted(admission)) => return Some(admission),

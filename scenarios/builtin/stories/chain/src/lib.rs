@@ -13,14 +13,8 @@ use stormglass_kit::{Deployment, System};
 pub fn system() -> System {
     System::new("chain", "Chain replication, with optional reads from any server (CRAQ)", stories::stories)
         .bugs::<Bug>()
-        .role::<serve::Server>(
-            "server",
-            "Run one server of the chain. One that has lost its --data must stay down for two seconds",
-        )
-        .role::<serve::Master>(
-            "master",
-            "Run the master, which removes silent servers from the chain. It must not lose its --data",
-        )
+        .role::<serve::Server>("server", "Run one server of the chain")
+        .role::<serve::Master>("master", "Run the master, which removes silent servers from the chain")
         .client::<ObjectClient>("Read and change objects")
         .cluster(cluster)
         .known_failure("the head acknowledges an update that is never committed", "answers-from-head")

@@ -204,6 +204,11 @@ impl Walk {
         for entry in entries {
             if entry.file_name().as_encoded_bytes().starts_with(b".") {
                 self.hidden.push(entry.path());
+            } else if !entry.path().is_file() && !entry.path().is_dir() {
+                print_note(format_args!(
+                    "skipping {}, which is neither a file nor a folder",
+                    entry.path().display()
+                ));
             } else {
                 self.add(&entry.path())?;
             }

@@ -111,8 +111,11 @@ impl Ownership {
             None => Vec::new(),
         };
         let replaces = matches!(self.mix, OpMix::Registers | OpMix::CasRegisters | OpMix::RwRegister);
+        // A counter begins at 0 and a list as `[]`, but a register that holds one of these has been written.
+        let has_data =
+            |value: &&Value| if replaces { !value.is_null() && *value != "" } else { !is_empty(Some(value)) };
         for (key, value) in reads {
-            match (self.keys.get(&key), value.filter(|_| !is_empty(value))) {
+            match (self.keys.get(&key), value.filter(has_data)) {
                 (None, Some(_)) => return Err(Foreign::Key),
                 (None, None) => {
                     self.keys.insert(

@@ -55,6 +55,8 @@ fn a_finding_of_each_format_keeps_all_its_keys() {
     let mut formats = BTreeSet::new();
     let mut all_lost = Vec::new();
     for (path, mut stored) in samples_with("expected") {
+        // These hashes only served the build that wrote them, and may reveal secrets.
+        stored.as_object_mut().unwrap().remove("environment");
         // Format 6 lists a single failure although `identities` says the same.
         let run = stored["expected"].as_object_mut().unwrap();
         let only = |key| run.get(key)?.as_array().filter(|items| items.len() == 1)?.first();

@@ -99,8 +99,11 @@ impl InputState {
 
     /// Says, once for each private input, that it is not stored with the finding.
     fn announce(&mut self, private: &BTreeMap<Query, Option<Answer>>, kept_in: &io::Result<InputStore>) {
-        let names =
-            private.keys().map(|query| &query.name).filter(|name| self.announced.insert((*name).clone()));
+        let names = private
+            .keys()
+            .filter(|query| !privacy::names_secret(query))
+            .map(|query| &query.name)
+            .filter(|name| self.announced.insert((*name).clone()));
         let Some(names) = changes::listed(names).filter(|_| !self.is_quiet) else { return };
         print_note(match kept_in {
             Ok(_) => format!(
@@ -234,6 +237,20 @@ pub(crate) fn join() -> io::Result<()> {
     Ok(())
 }
 
+/// Returns whether the runs of a story have read anything that may be private, which their traces may then show.
+pub(crate) fn has_private(story: &str) -> bool {
+    let state = state();
+    if let Some(withheld) = state.replayed.as_ref().and_then(|manifest| manifest.withheld.as_ref()) {
+        return !withheld.is_empty();
+    }
+    let noted = Vec::from_iter(inputs::noted(journal_key(story)));
+    let files =
+        || noted.iter().filter(|(query, _)| query.kind == Kind::Content).map(|(query, _)| query.path());
+    let mut privacy = Privacy::new(story, files());
+    noted.iter().any(|(query, it)| Privacy::is_private_value(query, &it.answer))
+        || files().any(|path| privacy.is_private_file(&path, &path))
+}
+
 /// Stores what the runs of a story have read so far. Returns the hash of the manifest.
 pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
     let mut state = state();
@@ -275,7 +292,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
             }
             (answer, _) => (Privacy::is_private_value(&query, &answer), Some(answer)),
         };
-        if is_private {
+        if is_private || privacy::names_secret(&query) {
             private.insert(query, answer);
         } else {
             public.extend(answer.map(|answer| (query, answer)));

@@ -11,7 +11,7 @@ use stormglass_sim::inputs::{Answer, Kind, Query};
 
 use super::changes::{is_installed, is_setting};
 use crate::outcome::COMMAND_SUFFIX;
-use crate::support::secrets::has_secret_name;
+use crate::support::secrets::{has_secret_name, mask};
 use crate::support::{begins_with, cache, os};
 
 const ELF: &[u8] = b"\x7fELF";
@@ -41,6 +41,8 @@ enum GitStatus {
 /// Judges the inputs of one recording.
 pub(super) struct Privacy {
     story: PathBuf,
+    /// The current folder and that of the story, with their repositories, unless one is the root or the home folder.
+    projects: Vec<PathBuf>,
     /// The folders above the `bin` of the programs that ran.
     installations: BTreeSet<PathBuf>,
     /// The status of each file that git does not ignore, by repository.
@@ -49,6 +51,15 @@ pub(super) struct Privacy {
 
 fn canonical(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
+/// Returns whether even the name of an input is private, as when a secret argument was looked up as a program.
+pub(super) fn names_secret(query: &Query) -> bool {
+    mask(&query.name) != query.name
+}
+
+fn repository_of(folder: &Path) -> Option<&Path> {
+    folder.ancestors().find(|folder| folder.join(".git").exists())
 }
 
 impl Privacy {
@@ -62,7 +73,19 @@ impl Privacy {
             (!is_project && begins_with(&program, ELF)).then(|| top.to_owned())
         };
         let installations = files.map(|file| canonical(&file)).filter_map(above_bin).collect();
-        Privacy { story, installations, repositories: BTreeMap::new() }
+        let home = std::env::home_dir().map(|home| canonical(&home));
+        let is_project = |folder: &&Path| folder.parent().is_some() && Some(*folder) != home.as_deref();
+        let mut projects = Vec::new();
+        for folder in story.parent().into_iter().chain([&*here]) {
+            projects.extend(
+                [Some(folder), repository_of(folder)]
+                    .into_iter()
+                    .flatten()
+                    .filter(is_project)
+                    .map(PathBuf::from),
+            );
+        }
+        Privacy { story, projects, installations, repositories: BTreeMap::new() }
     }
 
     /// Returns whether an answer other than a file's content is private.
@@ -96,7 +119,20 @@ impl Privacy {
             let is_credentials = suggests_secret && name != "passwd" || SYSTEM_SETTINGS.contains(&&*name);
             return is_only_for_owner || is_credentials && !path.starts_with("/etc/ssl/certs");
         }
-        if is_installed(path) && !is_only_for_owner || self.is_library(path) && !name.starts_with('.') {
+        // A project may lie in `/usr/src/app`, or below a folder that is called `gems`.
+        let in_project = self
+            .projects
+            .iter()
+            .filter_map(|top| path.strip_prefix(top).ok())
+            .max_by_key(|rest| rest.iter().count());
+        let is_package =
+            in_project.unwrap_or(path).iter().any(|part| PACKAGES.iter().any(|folder| part == *folder));
+        // Libraries have sources such as `secrets.py`.
+        let is_ordinary =
+            !is_only_for_owner && !name.starts_with('.') && !path.iter().any(|part| part == ".git");
+        let is_of_installation = self.is_of_installation(path)
+            && (in_project.is_none() || !suggests_secret || has_extension(&SCRIPTS));
+        if is_ordinary && (is_package || is_of_installation || is_installed(path) && in_project.is_none()) {
             return false;
         }
         match self.git_status(path) {
@@ -105,19 +141,17 @@ impl Privacy {
             GitStatus::Untracked if *path == self.story => false,
             GitStatus::Untracked => {
                 let is_script = has_extension(&SCRIPTS) || begins_with(content, b"#!");
-                !is_script || is_only_for_owner || suggests_secret || name.starts_with('.')
+                !(is_script && is_ordinary && in_project.is_some()) || suggests_secret
             }
         }
     }
 
-    fn is_library(&self, path: &Path) -> bool {
-        let is_part_of = |top: &PathBuf| INSTALLED.iter().any(|folder| path.starts_with(top.join(folder)));
-        path.iter().any(|part| PACKAGES.iter().any(|folder| part == *folder))
-            || self.installations.iter().any(is_part_of)
+    fn is_of_installation(&self, path: &Path) -> bool {
+        self.installations.iter().any(|top| INSTALLED.iter().any(|folder| path.starts_with(top.join(folder))))
     }
 
     fn git_status(&mut self, path: &Path) -> GitStatus {
-        let Some(top) = path.ancestors().skip(1).find(|folder| folder.join(".git").exists()) else {
+        let Some(top) = path.parent().and_then(repository_of) else {
             return GitStatus::Untracked;
         };
         let files = self.repositories.entry(top.to_owned()).or_insert_with(|| files_of_repository(top));
@@ -153,4 +187,27 @@ fn files_of_repository(top: &Path) -> BTreeMap<PathBuf, GitStatus> {
         Some((top.join(name), if tag == "?" { GitStatus::Untracked } else { GitStatus::Tracked }))
     };
     String::from_utf8_lossy(&listing).split('\0').filter_map(entry).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_place_of_a_project_makes_none_of_its_files_public() {
+        let folder = tempfile::tempdir().unwrap();
+        let top = canonical(folder.path());
+        let mut privacy = Privacy::new(top.join("gems/shop/s.toml").to_str().unwrap(), std::iter::empty());
+        for (name, is_private) in [
+            ("gems/shop/master.key", true),
+            ("gems/shop/c.sh", false),
+            ("gems/shop/node_modules/a/secrets.json", false),
+            ("gems/shop/node_modules/a/.npmrc", true),
+            ("settings.py", true),
+        ] {
+            let path = top.join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).and_then(|()| std::fs::write(&path, "")).unwrap();
+            assert_eq!(privacy.is_private_file(&path, &path), is_private, "{name}");
+        }
+    }
 }

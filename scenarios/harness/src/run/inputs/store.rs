@@ -187,7 +187,7 @@ impl InputStore {
         public: BTreeMap<Query, Answer>,
         private: BTreeMap<Query, Option<Answer>>,
     ) -> io::Result<String> {
-        let withheld = private.keys().cloned().collect();
+        let withheld = private.keys().filter(|query| !super::privacy::names_secret(query)).cloned().collect();
         let kept =
             to_stored(private.into_iter().filter_map(|(query, answer)| Some((query, answer?))).collect());
         let list = serde_json::to_vec(&kept)?;
