@@ -128,7 +128,12 @@ pub(crate) fn unpack(bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
     let verified = extract(bundle, folder).and_then(|names| {
         Finding::load(&finding).map_err(io::Error::other)?;
         let manifest = manifest(&finding)?;
-        match names.difference(&members(&manifest)).next() {
+        let members = members(&manifest);
+        // The private cache may have the file, but only on this host.
+        if let Some(name) = members.difference(&names).next() {
+            return Err(io::Error::other(format!("it lacks its file {name}")));
+        }
+        match names.difference(&members).next() {
             Some(name) => Err(io::Error::other(format!("it does not list its file {name}"))),
             None => manifest.verify(),
         }

@@ -90,7 +90,7 @@ fn a_bundle_replays_alone() {
     call(origin.path(), &format!("bundle {FINDING}"))
         .code(0)
         .stdout("\\u{1b} (7 bytes)")
-        .stdout("variable  PATH=");
+        .stdout("variable  PATH\n");
     fs::copy(origin.path().join("findings/s.toml-1.bundle"), other.path().join("b")).unwrap();
     drop(origin);
 

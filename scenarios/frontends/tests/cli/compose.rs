@@ -220,7 +220,8 @@ fn a_finding_replays_without_its_image_and_files() {
     project.build(ARCHITECTURE, &serde_json::Value::Null, &[]);
     replay().stderr("the image oci:box");
 
-    ["box", "cache", "data"].iter().for_each(|name| fs::remove_dir_all(project.path().join(name)).unwrap());
+    let layers = ["box", "cache/layers-1", "data"];
+    layers.iter().for_each(|name| fs::remove_dir_all(project.path().join(name)).unwrap());
     assert_eq!(replay().code(1).out, first);
     let bundled = project.call(&format!("bundle {FINDING}")).code(0).stdout("data/f");
     assert!(!bundled.out.contains("unread"), "{}", bundled.out);

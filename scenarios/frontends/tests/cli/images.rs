@@ -158,7 +158,7 @@ fn only_used_variables_are_recorded() {
     project
         .call("fuzz compose.yaml --from 1 --seeds 1 --schedule random")
         .code(1)
-        .stderr("environment variables (CODE)");
+        .stderr("packs them: CODE in .env\n");
     for entry in fs::read_dir(project.path().join("findings/stormglass-inputs")).unwrap() {
         assert!(memchr::memmem::find(&fs::read(entry.unwrap().path()).unwrap(), b"DUMMY-VALUE").is_none());
     }

@@ -126,7 +126,7 @@ fn inputs_are_private() {
     let folder = folder.path();
     call(folder, "exec --seeds 1 --shrink-time 0 --env TOKEN=DUMMY --stdin c.sh -- false")
         .code(1)
-        .stderr("environment variables (TOKEN)");
+        .stderr("packs them: TOKEN");
     for name in ["findings", "findings/stormglass-inputs"] {
         for path in fs::read_dir(folder.join(name)).unwrap().map(|entry| entry.unwrap().path()) {
             let is_secret = fs::read_to_string(&path).map_or(true, |text| text.contains("DUMMY"));

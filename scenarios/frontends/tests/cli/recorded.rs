@@ -46,6 +46,15 @@ pub(crate) fn found() -> Option<TempDir> {
     reading("").inspect(|folder| _ = call(folder.path(), FUZZ).code(1).stdout("exit code 3"))
 }
 
+/// Lets git track all files of a folder, so that none is private.
+pub(crate) fn track(folder: &Path) {
+    for words in [["init", "-q"], ["add", "-A"]] {
+        assert!(
+            std::process::Command::new("git").args(words).current_dir(folder).status().unwrap().success()
+        );
+    }
+}
+
 fn stored(folder: &Path, content: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(folder.join("findings/stormglass-inputs")).unwrap().map(|it| it.unwrap().path());
     all.filter(|path| fs::read(path).unwrap() == content.as_bytes()).collect()
@@ -96,6 +105,7 @@ fn a_fix_is_tried() {
 fn contents_are_stored_once_and_verified() {
     let Some(folder) = reading("") else { return };
     let (folder, replay) = (folder.path(), format!("replay {FINDING}"));
+    track(folder);
     fs::set_permissions(folder.join("data/code"), fs::Permissions::from_mode(0o600)).unwrap();
     call(folder, &FUZZ.replace("seeds 1", "seeds 3")).code(1);
     let [copy] = &stored(folder, "3")[..] else { panic!("three findings share one copy") };
@@ -167,7 +177,8 @@ fn the_finding_of_another_failure_is_kept() {
 }
 
 fn a_trace_that_cannot_be_saved_hides_nothing() {
-    let Some(folder) = found() else { return };
+    let Some(folder) = story("[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']", "exit 3") else { return };
+    call(folder.path(), FUZZ).code(1);
     // Even root cannot write a file in place of a folder.
     fs::create_dir(folder.path().join(FINDING).with_extension("trace.jsonl")).unwrap();
     call(folder.path(), &format!("replay {FINDING} --json")).code(1).stderr("the trace is not saved");

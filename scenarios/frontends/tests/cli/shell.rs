@@ -18,7 +18,7 @@ pub(crate) fn command(folder: &Path, line: &str) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(line.split_whitespace()).current_dir(folder);
     command.env(AS_COMMAND, "1").env_remove("CARGO").env_remove("CLICOLOR_FORCE");
-    command.stdin(Stdio::null());
+    command.stdin(Stdio::null()).env("STORMGLASS_CACHE", concat!(env!("CARGO_TARGET_TMPDIR"), "/cache"));
     command
 }
 

@@ -71,6 +71,14 @@ impl Ghost {
         self.admissions.get(&id)
     }
 
+    /// With another admission it is a new server, which owes nothing to the earlier one of its ID.
+    fn admit(&mut self, server: ServerId, admission: Admission) {
+        if self.admissions.insert(server, admission.clone()) != Some(admission) {
+            self.servers.remove(&server);
+            self.votes.retain(|(voter, _), _| *voter != server);
+        }
+    }
+
     /// Returns whether a server has ever voted for another one.
     pub fn has_supported_another(&self, id: ServerId) -> bool {
         self.votes.iter().any(|((voter, _), candidate)| *voter == id && *candidate != id)
@@ -248,13 +256,7 @@ impl probe::Ghost for Ghost {
     fn record(&mut self, seen: Observation) {
         match seen {
             Observation::Booted { .. } => self.boot(seen),
-            // With another admission it is a new server, which owes nothing to the earlier one of its ID.
-            Observation::Admitted { server, admission } => {
-                if self.admissions.insert(server, admission.clone()) != Some(admission) {
-                    self.servers.remove(&server);
-                    self.votes.retain(|(voter, _), _| *voter != server);
-                }
-            }
+            Observation::Admitted { server, admission } => self.admit(server, admission),
             Observation::Gone { server } => {
                 let server = self.at(server);
                 (server.up, server.leads) = (false, None);

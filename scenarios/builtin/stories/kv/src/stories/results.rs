@@ -47,7 +47,7 @@ async fn run(stage: Stage) {
     let is_durable = draw.below(4) > 0;
     let log = log::Config { directory: "var/lib/store".into(), compact_after: 1 << 23 };
     let storage = if is_durable { Storage::Durable(log) } else { Storage::Volatile };
-    let address = "0.0.0.0:81".into();
+    let address = ":81".into();
     let config = server::Config { address, storage, queue, group, clerks, ..server::Config::default() };
     let mut cluster = Cluster::with_server(&stage, config);
     let (server, backoff) = (cluster.server, Backoff { first: PAUSE, most: PAUSE });
