@@ -47,6 +47,7 @@ mod outcome;
 mod recovery;
 mod report;
 mod run;
+mod runner;
 mod story;
 mod support;
 mod testing;

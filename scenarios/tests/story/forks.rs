@@ -99,6 +99,16 @@ async fn leaves_its_folder(stage: Stage) {
     });
 }
 
+/// Passes, but has other events each time.
+#[story(seeds = 1)]
+#[expect(clippy::disallowed_methods, reason = "the test is to depend on the host")]
+async fn reads_the_real_clock(stage: Stage) {
+    let now =
+        guard::unguarded(|| std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap());
+    time::sleep(Duration::from_nanos(now.subsec_nanos().into())).await;
+    print_fork(&stage);
+}
+
 #[derive(Default)]
 struct Runs {
     digests: Vec<String>,
@@ -181,8 +191,17 @@ fn a_fork_is_not_reused_after_the_test_has_used_the_host() {
 }
 
 #[test]
-fn a_failure_in_a_reused_fork_counts_only_if_a_new_fork_has_it() {
-    let Some(runs) = in_one_worker("leaves_its_folder", 1..=12) else { return };
+#[cfg_attr(not(all(target_env = "gnu", target_arch = "x86_64")), ignore = "reuse depends on the platform")]
+fn a_seed_that_fails_only_in_a_reused_fork_does_not_pass() {
+    let Some(runs) = with_failures("leaves_its_folder", 1..=12) else { return };
+    assert_eq!(runs.failures, 1, "no fork is reused after it");
     assert_eq!(runs.forks.len(), 12, "the output of each seed appears once");
     assert_eq!(BTreeSet::from_iter(&runs.forks).len(), 12);
+}
+
+#[test]
+#[cfg_attr(not(all(target_env = "gnu", target_arch = "x86_64")), ignore = "reuse depends on the platform")]
+fn a_sample_of_the_passes_is_compared_with_a_new_fork() {
+    let Some(runs) = with_failures("reads_the_real_clock", 1..=300) else { return };
+    assert_eq!(runs.failures, 1);
 }

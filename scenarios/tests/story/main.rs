@@ -2,6 +2,7 @@
 #![forbid(unsafe_code)]
 #![cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
 
+mod batches;
 mod budgets;
 mod cluster_actions;
 mod cluster_inputs;

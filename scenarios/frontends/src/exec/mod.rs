@@ -170,8 +170,14 @@ impl Exec {
         let is_go = command
             .builder
             .map_or(command.program.extension().is_some_and(|it| it == "test"), |it| it == Builder::Go);
-        if !is_go {
+        if !is_go || command.arguments.iter().any(|word| matches!(word.as_str(), "-test.v" | "-test.v=true"))
+        {
             return Ok(false);
+        }
+        if self.seed.is_some() {
+            print_note(
+                "the seed runs again with -test.v, to see whether all tests were skipped; that flag avoids this",
+            );
         }
         let mut verbose = Command { keep: None, ..command.clone() };
         verbose.arguments.insert(0, "-test.v".to_owned());

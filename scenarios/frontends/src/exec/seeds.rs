@@ -174,7 +174,7 @@ impl Exec {
         runs: &mut Runs,
     ) -> Result<(), CommandError> {
         let request = command.request(from)?;
-        programs.run(index, &request, self.workers, &mut |outcome, new_failure| {
+        programs.run(index, request.command.clone(), self.workers, &mut |outcome, new_failure| {
             runs.done.insert(outcome.seed);
             runs.tested.add(&outcome.tested);
             if outcome.seed == from {

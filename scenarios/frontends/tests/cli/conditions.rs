@@ -19,6 +19,7 @@ pub(crate) const TESTS: &[Test] = &[
         "conditions::a_setup_that_cannot_be_repeated_gets_no_faults",
         a_setup_that_cannot_be_repeated_gets_no_faults,
     ),
+    ("conditions::each_setting_has_its_own_controls", each_setting_has_its_own_controls),
     ("conditions::a_long_pause_is_no_stall", a_long_pause_is_no_stall),
 ];
 
@@ -169,6 +170,23 @@ fn a_setup_that_cannot_be_repeated_gets_no_faults() {
     let script = "case $1 in serve) echo up; sleep 999 ;; create) mkdir schema && sleep 1 ;; esac";
     let Some(folder) = story_as_written(SET_UP, script) else { return };
     call(folder.path(), "fuzz s.toml --from 0 --seeds 12").code(0).stdout("ok. 12 passed, 0 failed");
+}
+
+fn each_setting_has_its_own_controls() {
+    // Only one of the two setups can be repeated, and only that one leaves half a schema.
+    let script = "case $1 in
+    serve) if [ -e begun ] && [ ! -e done ]; then echo 'fatal: half a schema' >&2; exit 1; fi; echo up; sleep 999 ;;
+    once) mkdir schema && sleep 1 ;;
+    create) : >begun; sleep 1; : >done ;;
+    esac";
+    for choices in ["['once', 'create']", "['create', 'once']"] {
+        let toml = SET_UP.replace("c.sh create", "c.sh {setting how}") + "[settings]\nhow = " + choices;
+        let Some(folder) = story_as_written(&toml, script) else { return };
+        call(folder.path(), "fuzz s.toml --from 0 --seeds 12 --setting conditions.start=forming")
+            .code(1)
+            .stdout("half a schema")
+            .stdout("because it cannot be repeated");
+    }
 }
 
 fn a_long_pause_is_no_stall() {

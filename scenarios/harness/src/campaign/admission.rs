@@ -98,11 +98,6 @@ impl BudgetGate {
         story.total = story.total + cost;
     }
 
-    /// Returns the CPU time that is used or reserved.
-    pub(crate) fn committed_cpu(&self) -> Duration {
-        self.charged + self.reserved.cpu
-    }
-
     /// Returns whether the budgets cover the time so far, the reserve, the runs in flight, and a new run of `story`.
     fn has_room(&self, story: usize, is_queued: bool, now: TimeSpent) -> bool {
         if self.stories[story].runs == 0 {

@@ -34,7 +34,7 @@ impl EnvironmentHashes {
         cache::keep_private(&serde_json::to_vec(self).ok()?).ok()
     }
 
-    /// Returns the list with this name, if it was kept on this machine.
+    /// Returns the list with this name, if it was kept on the host.
     pub(crate) fn kept(name: &str) -> Option<Self> {
         let path = is_hash(name).then(|| cache::private_path(name))?;
         serde_json::from_slice(&std::fs::read(path).ok()?).ok()

@@ -141,7 +141,7 @@ impl SavedRun {
         if let Some(run) = &self.expected {
             request.inherited = run.lineage;
             request.rules = run.rules.clone();
-            request.role_counts = run.known_role_counts();
+            request.controls = run.known_controls();
         }
         self.migrate(&mut request);
         request

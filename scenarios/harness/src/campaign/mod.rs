@@ -12,7 +12,6 @@ mod environment;
 mod exit_status;
 mod finding;
 mod first_run;
-mod forks;
 mod format;
 mod job_array;
 mod limits;
@@ -43,13 +42,13 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 pub(crate) use self::tally::known::{KnownFailures, is_same_story};
-use crate::outcome::{RoleCounts, names_story_file};
+use crate::outcome::{Controls, names_story_file};
 pub(crate) use crate::run::RunRequest;
 use crate::run::inputs::changes::hash_of_variables;
 use crate::run::{Catalog, source_coverage};
 use crate::story::Story;
 use crate::support::CommandError;
-pub(crate) use admission::{AssignedRun, BudgetGate, StoryCost};
+use admission::{AssignedRun, BudgetGate, StoryCost};
 pub(crate) use budget::BudgetClock;
 pub use budget::TimeBudget;
 use corpus::Corpus;
@@ -85,9 +84,14 @@ pub(crate) use worker::serve;
 pub use write::{write_atomically, write_below, write_private};
 
 /// A campaign in progress. Its folder holds the findings, and the state from which it can be resumed.
+#[derive(Default)]
 pub(crate) struct Campaign {
     state: CampaignState,
     stories: Catalog,
+    /// The stories of the plan.
+    chosen: Vec<Story>,
+    /// The settings from which `exec` makes its story.
+    command: Option<serde_json::Value>,
     /// The findings that run before the campaign's own seeds.
     corpus: Option<Corpus>,
     folder: PathBuf,
@@ -95,13 +99,29 @@ pub(crate) struct Campaign {
     is_resumed: bool,
     /// The earliest run of each story file since this process began, by the name of the story.
     first_runs: BTreeMap<String, FirstRun>,
-    /// For each story, how many servers and clients worked in its rehearsal. This spares each worker a rehearsal.
-    role_counts: BTreeMap<String, RoleCounts>,
-    /// Keeps other processes from running the same campaign.
-    _lock: StateLock,
+    /// What the rehearsal of each cluster test has shown. This spares each worker that rehearsal.
+    controls: BTreeMap<String, Controls>,
+    /// Keeps other processes from running the same campaign. Without it, the campaign writes no files.
+    lock: Option<StateLock>,
 }
 
 impl Campaign {
+    /// Starts a campaign of one story, whose caller saves the failures itself. It cannot be resumed.
+    pub(crate) fn in_memory(
+        plan: CampaignPlan,
+        story: &Story,
+        command: Option<serde_json::Value>,
+    ) -> Campaign {
+        let plan = CampaignPlan { stories: vec![story.name().into()], ..plan };
+        let state = CampaignState::new(plan, vec![StoryTally::new(story)], None);
+        Campaign { state, chosen: vec![story.clone()], command, ..Campaign::default() }
+    }
+
+    /// Returns the tally of the first story.
+    pub(crate) fn tally(&self) -> &StoryTally {
+        &self.state.tallies[0]
+    }
+
     /// Starts a campaign, or continues it if it was interrupted in this folder. `stories` are all of the program's.
     ///
     /// # Errors
@@ -192,9 +212,9 @@ impl Campaign {
             folder,
             is_resumed: file.exists(),
             state_file: file,
-            first_runs: BTreeMap::new(),
-            role_counts: BTreeMap::new(),
-            _lock: lock,
+            chosen: chosen.into_iter().cloned().collect(),
+            lock: Some(lock),
+            ..Campaign::default()
         };
         // From here on an interruption loses nothing.
         campaign.save_state()?;
@@ -202,6 +222,9 @@ impl Campaign {
     }
 
     fn save_state(&mut self) -> Result<(), CommandError> {
+        if self.lock.is_none() {
+            return Ok(());
+        }
         self.state.save(&self.state_file).map_err(|error| cannot_write(&self.folder, &error))
     }
 
@@ -236,8 +259,8 @@ impl Campaign {
         self.state.result().with_coverage(&self.state_file)
     }
 
-    pub(crate) fn stories(&self) -> Result<Vec<Story>, CommandError> {
-        Ok(find_stories(self.plan(), &self.stories)?.into_iter().cloned().collect())
+    pub(crate) fn stories(&self) -> &[Story] {
+        &self.chosen
     }
 
     pub(crate) fn state_file(&self) -> &Path {

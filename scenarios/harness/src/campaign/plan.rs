@@ -23,6 +23,9 @@ pub(crate) struct CampaignPlan {
     pub(crate) stories: Vec<String>,
     /// The first seed.
     pub(crate) from: u64,
+    /// The seeds that run before it, which are those of the findings of a test.
+    #[serde(skip)]
+    pub(crate) first_seeds: Vec<u64>,
     /// The number of seeds per story, in all shards together. Without it only time ends the campaign.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seeds: Option<u64>,
@@ -56,6 +59,9 @@ impl CampaignPlan {
     pub(crate) fn run(&self, n: u64) -> Option<(usize, u64)> {
         let stories = self.stories.len() as u64;
         let round = n.checked_div(stories)?;
+        let Some(round) = round.checked_sub(self.first_seeds.len() as u64) else {
+            return Some(((n % stories) as usize, self.first_seeds[round as usize]));
+        };
         let offset =
             self.shard_or_whole().nth(round).filter(|offset| *offset < self.seeds.unwrap_or(u64::MAX))?;
         Some(((n % stories) as usize, self.from.wrapping_add(offset)))

@@ -4,7 +4,7 @@
 //! and the others go to other workers. After a kill from outside, for example for lack of memory, that request runs
 //! once more while no other is running, and only a second kill is its result.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Write};
@@ -16,8 +16,8 @@ use std::time::Duration;
 use super::exit_status::{self, ExitCause};
 use super::limits::{Limits, Workers};
 use super::process::{EXIT_TIMEOUT, WorkerEvent, WorkerProcess};
-use super::program;
-use crate::outcome::{RunResult, Verdict};
+use super::{StoryTally, program};
+use crate::outcome::{Failure, RunResult, Verdict, Violation};
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
 use crate::support::ci_log::{inert, inert_in_ci};
@@ -50,6 +50,12 @@ pub struct Pool {
     cpu_seconds: Rc<Cell<f64>>,
     /// The CPU time of the completed runs, divided by the number of workers that ran in parallel.
     cpu_per_worker: Rc<Cell<Duration>>,
+    /// The sums of the passes of batches, each with the tag of its first run. One is added before the outcome that ends it.
+    pub(super) passed: Rc<RefCell<Vec<(usize, StoryTally)>>>,
+    /// The highest tag that is still of interest. The rest of a batch is dropped beyond it.
+    pub(super) last_tag: Rc<Cell<usize>>,
+    /// For each batch that has ended its worker, the tags that have not run again, and that ending.
+    lost_batches: Vec<(Vec<usize>, RunResult)>,
     /// Requests to reassign, because their worker ended before starting them.
     returned: VecDeque<RunRequest>,
     /// Requests whose worker was killed from outside. Each is run again while no other request is running.
@@ -76,6 +82,9 @@ impl Limits {
             last_id: 0,
             cpu_seconds: Rc::default(),
             cpu_per_worker: Rc::default(),
+            passed: Rc::default(),
+            last_tag: Rc::new(Cell::new(usize::MAX)),
+            lost_batches: Vec::new(),
             returned: VecDeque::new(),
             to_retry: VecDeque::new(),
             is_retrying: false,
@@ -187,6 +196,7 @@ impl Pool {
         if self.is_retrying || !self.to_retry.is_empty() {
             return self.assign_retry();
         }
+        self.returned.retain(|request| request.tag <= self.last_tag.get());
         while let Some(id) = self.choose_worker()
             && let Some(request) = self.returned.pop_front().or_else(|| next(id))
         {
@@ -235,11 +245,42 @@ impl Pool {
         self.stop_if_interrupted()?;
         self.show(&event);
         let Some(worker) = self.workers.get_mut(&event.worker()) else { return Ok(()) };
-        if let Some((request, outcome)) = worker.handle(event)? {
+        if let Some((mut request, outcome)) = worker.handle(event)? {
+            if let Some(passed) = worker.passed.take() {
+                let (first, count) = (request.tag, passed.runs as usize);
+                request.skip_seeds(count);
+                self.passed.borrow_mut().push((first, passed));
+            }
+            self.returned.extend(request.split_batch());
             self.is_retrying = false;
-            done(&request, outcome);
+            done(&request, self.with_lost_batch(&request, outcome));
         }
         Ok(())
+    }
+
+    /// Makes the last seed of a batch undecided if that has ended its worker, although all its seeds pass alone.
+    fn with_lost_batch(&mut self, request: &RunRequest, mut outcome: RunResult) -> RunResult {
+        let Some(index) = self.lost_batches.iter().position(|(tags, _)| tags.contains(&request.tag)) else {
+            return outcome;
+        };
+        let (mut tags, lost) = self.lost_batches.swap_remove(index);
+        tags.retain(|tag| *tag != request.tag);
+        if outcome.digest.is_none() {
+            return outcome;
+        } else if !tags.is_empty() {
+            self.lost_batches.push((tags, lost));
+            return outcome;
+        }
+        let how = lost.violation().map_or("", |violation| &violation.witness);
+        let witness = format!(
+            "a process ended while it ran the seeds from {} on, but none does that alone: {how}",
+            lost.seed
+        );
+        let failure =
+            Failure::new(Verdict::Undecided, Violation::new("determinism", "a seed gives one run", witness));
+        outcome.verdict = outcome.verdict.max(failure.verdict);
+        outcome.failures.push(failure);
+        outcome
     }
 
     fn show(&self, event: &WorkerEvent) {
@@ -283,7 +324,18 @@ impl Pool {
             self.returned.extend(returned);
             match lost {
                 None => {}
-                Some((request, ExitCause::Run(outcome))) => done(&request, *outcome),
+                // Any of its seeds may be the cause, so each runs again by itself.
+                Some((mut request, cause)) if !request.batch.is_empty() => {
+                    let mut all = request.split_batch();
+                    all.insert(0, request);
+                    if let ExitCause::Run(outcome) = cause {
+                        self.lost_batches.push((all.iter().map(|request| request.tag).collect(), *outcome));
+                    }
+                    self.returned.extend(all);
+                }
+                Some((request, ExitCause::Run(outcome))) => {
+                    done(&request, self.with_lost_batch(&request, *outcome))
+                }
                 Some((request, ExitCause::Outside(status))) if was_retrying => {
                     let violation = exit_status::killed_twice(status);
                     done(&request, exit_status::outcome(&request, Verdict::Safety, violation, ""));

@@ -25,6 +25,9 @@ pub(super) const TIMEOUT: &str = "timeout ";
 /// A worker sends this before a run's outcome, followed by the CPU time of the run's executables as JSON.
 pub(super) const COSTS: &str = "costs ";
 
+/// A worker sends this before the outcome of a batch's last run, followed by the tally of the passes before it.
+pub(super) const PASSED: &str = "passed ";
+
 /// Ends the line on stderr after which the output of the next run follows. It does not contain [`MARK`],
 /// since the code under test may redirect both streams into one pipe.
 pub(super) const RUN_BEGINS: &str = "\u{2}stormglass begins";

@@ -1,4 +1,4 @@
-//! Makes the runs of a [`Campaign`], in the three stages that `cli/fuzz.rs` calls: the corpus, the rehearsals, and the
+//! Makes the runs of a [`Campaign`], in three stages: the corpus, the rehearsals, and the
 //! seeds. In each stage, `known` lists the failures that the user has accepted, past which a run continues.
 
 use std::cell::{Cell, RefCell};
@@ -11,17 +11,23 @@ use super::{
     AssignedRun, BudgetGate, Campaign, KnownFailures, Pool, RunRequest, SavedRun, StoryTally, cannot_write,
     write_atomically,
 };
-use crate::outcome::{Failure, RunOptions, RunResult, Tolerance};
+use crate::outcome::{Failure, RunOptions, RunResult, StoryKind, Tolerance};
 use crate::run::source_coverage;
 use crate::story::Story;
 use crate::support::CommandError;
+
+/// The CPU time of a batch of quick seeds, and their maximum number.
+const BATCH_SECONDS: f64 = 0.05;
+const MAX_BATCH: usize = 64;
 
 /// What a campaign reports while it runs.
 pub(crate) enum CampaignEvent<'a> {
     /// A run with a new failure that is not known, or a failed run of the corpus, and the arguments that replay it.
     Failure(&'a RunResult, &'a str),
-    /// Another run was counted.
-    Counted(&'a [StoryTally]),
+    /// This many runs of a batch have passed, and these are the tallies with them.
+    Passed(u64, &'a [StoryTally]),
+    /// Another run was counted, and these are the tallies with it.
+    Counted(&'a RunRequest, &'a RunResult, &'a [StoryTally]),
 }
 
 type ReportEvent<'a> = &'a mut dyn FnMut(CampaignEvent<'_>) -> io::Result<()>;
@@ -75,31 +81,29 @@ impl Campaign {
         Ok(())
     }
 
-    /// Runs each cluster test once without faults, unless seeds have already run. `titles` describes a run's failures.
+    /// Runs each cluster test once without faults, unless seeds have already run. Returns these runs. `titles` describes a
+    /// run's failures.
     pub(crate) fn rehearse(
         &mut self,
         pool: &mut Pool,
         known: &KnownFailures,
         titles: fn(&RunResult) -> String,
-    ) -> Result<(), CommandError> {
-        if self.done() > 0 {
-            return Ok(());
-        }
-        let stories = self.stories()?;
-        let requests = stories.iter().filter(|story| rehearsal::is_possible(story)).map(|story| RunRequest {
+    ) -> Result<Vec<RunResult>, CommandError> {
+        let stories = self.chosen.iter().filter(|story| self.done() == 0 && rehearsal::is_possible(story));
+        let requests = stories.map(|story| RunRequest {
             rules: RunOptions { settings: self.plan().setting_rules(), ..known.rules(story.name()) },
             ..rehearsal::request(story)
         });
-        for outcome in pool.run_all(requests.collect())? {
-            if stories.iter().any(|story| story.needs_role_counts && story.name() == outcome.story) {
-                let counts = outcome.baseline().unwrap_or_default().roles();
-                self.role_counts.insert(outcome.story.clone(), counts);
+        let outcomes = pool.run_all(requests.collect())?;
+        for outcome in &outcomes {
+            if outcome.examination.rehearsal.has_begun {
+                self.controls.insert(outcome.story.clone(), outcome.as_controls());
             }
             for tally in self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story) {
-                tally.rehearsal = RehearsalSummary::of(&outcome, titles);
+                tally.rehearsal = RehearsalSummary::of(outcome, titles);
             }
         }
-        Ok(())
+        Ok(outcomes)
     }
 
     /// Runs the plan's remaining seeds, until no further run fits into the budget or `stop` is set.
@@ -112,7 +116,7 @@ impl Campaign {
         stop: &Cell<bool>,
         report: ReportEvent<'_>,
     ) -> Result<(), CommandError> {
-        let stories = self.stories()?;
+        let stories = self.chosen.clone();
         // Group the seeds by boot snapshot, following the story that shares snapshots over the widest range of seeds.
         let widest = stories.iter().filter_map(|story| story.starts).max_by_key(|starts| starts.block());
         let has_deadline = self.plan().time_ms.is_some() || self.plan().cpu_budget_ms.is_some();
@@ -120,6 +124,12 @@ impl Campaign {
         let cpu_ms = self.cpu_clock(pool);
         let timer = self.timer();
         let budget = RefCell::new(BudgetGate::new(self.plan(), self.state.costs(&stories), timer.read()));
+        // The callers need each result of an executable, and a budget needs the cost of each run.
+        let has_batches =
+            !has_deadline && matches!(&stories[..], [only] if only.profile() == StoryKind::Linked);
+        let (passed, last_tag, cpu_seconds) =
+            (pool.passed.clone(), pool.last_tag.clone(), pool.cpu_seconds());
+        let (done_before, seconds_before) = (self.done(), cpu_seconds.get());
         let campaign = RefCell::new(self);
         let error = RefCell::new(None);
         let has_error = || error.borrow().is_some();
@@ -127,10 +137,20 @@ impl Campaign {
             if stop.get() || campaign.borrow().state.tallies.iter().all(StoryTally::cannot_work) {
                 return None;
             }
-            blocks.next_if(worker, |request| {
+            let mut request = blocks.next_if(worker, |request| {
                 let run = AssignedRun { tag: request.tag, story: request.tag % stories.len(), worker };
-                budget.borrow_mut().admit(run, timer.read())
-            })
+                !has_deadline || budget.borrow_mut().admit(run, timer.read())
+            })?;
+            // A batch is small beside the runs so far, so that an early failure ends the campaign early.
+            let done = campaign.borrow().done() - done_before;
+            let size = ((BATCH_SECONDS * done as f64 / (cpu_seconds.get() - seconds_before)) as u64)
+                .min(done / 8) as usize;
+            while has_batches && request.batch.len() + 1 < size.min(MAX_BATCH) {
+                let tag = request.tag + request.batch.len() + 1;
+                let Some(next) = blocks.next_if(worker, |next| next.tag == tag) else { break };
+                request.batch.push((next.seed, next.schedule));
+            }
+            Some(request)
         };
         let mut done = |request: &RunRequest, outcome: RunResult| {
             // After an error nothing is counted: when the campaign is resumed, it repeats these runs.
@@ -138,12 +158,23 @@ impl Campaign {
                 return;
             }
             let mut campaign = campaign.borrow_mut();
-            budget.borrow_mut().finish(request.tag, timer.read());
+            if has_deadline {
+                budget.borrow_mut().finish(request.tag, timer.read());
+            }
             campaign.keep_if_first(request, &outcome);
             campaign.state.charge(request.tag as u64, cpu_ms());
-            *error.borrow_mut() = campaign.count_run(request, outcome, report).err();
+            let counted = passed
+                .take()
+                .into_iter()
+                .try_for_each(|(first, sum)| campaign.count_passes(first, &sum, report));
+            *error.borrow_mut() = counted.and_then(|()| campaign.count_run(request, outcome, report)).err();
+            // Earlier seeds still run, so that the first failure does not depend on the number of workers.
+            if stop.get() && last_tag.get() == usize::MAX {
+                last_tag.set(request.tag);
+            }
         };
         let pool_result = pool.drive_by_worker(&mut next, &mut done, &has_error);
+        last_tag.set(usize::MAX);
         if let Some(error) = error.into_inner() {
             // The tallies may have a run that is not marked as done, so the last saved state stays.
             return Err(error);
@@ -168,7 +199,7 @@ impl Campaign {
             ..known.rules(story)
         };
         let options: Vec<_> = plan.stories.iter().map(options_of).collect();
-        let role_counts = self.role_counts.clone();
+        let (controls, command) = (self.controls.clone(), self.command.clone());
         self.state.remaining_runs().map_while(move |index| {
             let (story, seed) = plan.run(index)?;
             let request = plan.schedule.request(&stories[story], seed, plan.bug.as_deref());
@@ -176,11 +207,24 @@ impl Campaign {
                 tag: usize::try_from(index).ok()?,
                 may_branch: stories[story].starts.is_some(),
                 rules: options[story].clone(),
-                role_counts: role_counts.get(&request.story).cloned(),
+                controls: controls.get(&request.story).cloned(),
+                command: command.clone(),
                 coverage: coverage.clone(),
                 ..request
             })
         })
+    }
+
+    /// Counts the passes of a batch, whose first run has this index.
+    fn count_passes(
+        &mut self,
+        first: usize,
+        sum: &StoryTally,
+        report: ReportEvent<'_>,
+    ) -> Result<(), CommandError> {
+        self.state.tallies[0].merge(sum);
+        (0..sum.runs).for_each(|n| self.state.mark_done(first as u64 + n));
+        Ok(report(CampaignEvent::Passed(sum.runs, &self.state.tallies))?)
     }
 
     /// Counts a run and saves the state. Reports a new failure, and saves a finding if the tally asks for one.
@@ -192,7 +236,7 @@ impl Campaign {
     ) -> Result<(), CommandError> {
         let known = outcome.failures.iter().filter(|failure| outcome.rules.knows(failure)).count();
         let has_unknown = known < outcome.failures.len();
-        let path = (!outcome.failures.is_empty())
+        let path = (!outcome.failures.is_empty() && self.lock.is_some())
             .then(|| SavedRun::new(outcome.clone(), request.overrides.clone()).path_in(&self.folder));
         // A replay by seed alone may stop at the known failure and miss the others, so refer to the finding.
         if known > 0 && outcome.failures.len() > 1 {
@@ -204,7 +248,7 @@ impl Campaign {
         };
         let update = tally.count_saved(&outcome, path.as_deref().and_then(Path::file_name));
         let mut saved = Ok(());
-        if update.needs_file {
+        if update.needs_file && path.is_some() {
             saved = self.save_finding(&SavedRun::new(outcome.clone(), request.overrides.clone())).map(drop);
         }
         // Report the failure even if it could not be saved.
@@ -216,7 +260,7 @@ impl Campaign {
         if self.state.is_save_due() {
             self.save_state()?;
         }
-        Ok(report(CampaignEvent::Counted(&self.state.tallies))?)
+        Ok(report(CampaignEvent::Counted(request, &outcome, &self.state.tallies))?)
     }
 
     fn save_finding(&self, finding: &SavedRun) -> Result<PathBuf, CommandError> {

@@ -3,17 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use stormglass_checker::Sort;
-
-use super::html::{FaultFreeRun, page_html, page_of, save};
+use super::failure::FailureJob;
+use super::html::save;
 use super::shrink::default_budget;
-use super::single_run::repeat_with_trace;
-use crate::campaign::{FailureReport, Limits, RunRequest, SavedRun, Workers, write_atomically};
-use crate::diagnosis::shrink::{ShrinkBudget, ShrinkResult, shrink};
-use crate::outcome::{Tolerance, ViolationKind};
+use crate::campaign::{FailureReport, RunRequest, SavedRun, Workers};
+use crate::diagnosis::shrink::ShrinkBudget;
 use crate::report::Overview;
 use crate::report::html::CampaignPage;
-use crate::story::Story;
+use crate::run::Catalog;
 use crate::support::{CommandError, CommandResult, interrupt, print_wrapped_note};
 
 const MAX_FAILURE_PAGES: usize = 20;
@@ -23,7 +20,7 @@ const SHRINK_RUNS_PER_PAGE: u64 = 500;
 pub(super) fn write_pages(
     folder: &Path,
     overview: &Overview<'_>,
-    stories: &[Story],
+    stories: &Catalog,
     workers: Workers,
 ) -> CommandResult<()> {
     let key = |it: &FailureReport<'_>| [it.replay.clone(), it.failure.identity.key()];
@@ -48,7 +45,7 @@ pub(super) fn write_pages(
 fn write_failure(
     folder: &Path,
     FailureReport { failure, outcome, replay, runs, .. }: &FailureReport<'_>,
-    stories: &[Story],
+    stories: &Catalog,
     workers: Workers,
 ) -> CommandResult<String> {
     // A failure has no count of `runs` if only a finding of the corpus had it.
@@ -63,20 +60,9 @@ fn write_failure(
     if failure.verdict.is_failure() || failure.is_of_system() {
         print_wrapped_note(format!("shrinking {replay} for its HTML report"));
     }
-    let shrunk = shrink(request.clone(), &[id], &budget, &mut |_progress| {}).ok();
-    let summary = shrunk.as_ref().and_then(ShrinkResult::summary);
-    let request = shrunk.map_or(request, |shrunk| shrunk.finding.request());
-    let path = folder.join(&name);
-    let fault_free = FaultFreeRun::new(&request, Limits::default(), Some(&path))?;
-    let (mut outcome, trace) = repeat_with_trace(fault_free.logged_request(), Limits::default())?;
-    // Move this failure to the front, since the report explains the first one.
-    outcome.failures.order_by_key(|it| !failure.recurs_as(it, Tolerance::SameBuild));
-    let passing = fault_free.trace_for(&outcome, trace.as_deref())?;
-    let trace = trace.ok_or_else(|| match outcome.violation() {
-        Some(why) if why.kind() == ViolationKind::Harness => CommandError::usage(why.witness.clone()),
-        _ => CommandError::usage("the run ends its process, so it has no trace"),
-    })?;
-    let page = page_of(&outcome, summary.as_deref(), passing.as_deref());
-    write_atomically(&path, page_html(stories, replay, &trace, page)?.as_bytes())?;
+    let (focus, reference, page) = (Some(*failure), replay.clone(), folder.join(&name));
+    FailureJob { stories, request, focus, budget, finding: None, reference, page }
+        .handle(&mut |_| {})?
+        .page?;
     Ok(name)
 }

@@ -18,7 +18,7 @@ use crate::campaign::replayable_manifest;
 use crate::campaign::{Limits, RunRequest, SavedRun};
 use crate::faults::AppliedFault;
 use crate::outcome::{RunResult, Tolerance};
-use crate::run::{self, ExecutionMode, inputs};
+use crate::run::{self, inputs};
 use crate::support::{
     CommandError, CommandResult, FaultName, Kind, RandomStream, planned_fault_stream, prefix, test_program,
 };
@@ -85,7 +85,7 @@ impl RealRun {
             prepare(stage.world());
             body(stage)
         });
-        run::on_fresh_thread(&story, &self.request, ExecutionMode::Tasks, None).attempt.outcome
+        run::once(&story, &self.request, None)
     }
 }
 

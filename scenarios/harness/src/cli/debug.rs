@@ -10,7 +10,6 @@ use std::process::Command;
 use std::time::Duration;
 
 use clap::Args;
-use stormglass_sim::guard;
 use stormglass_sim::process::debugger;
 
 use super::debug_files::DebugFiles;
@@ -21,9 +20,8 @@ use super::single_run::repeat;
 use super::subject::{RunArgs, SelectedRun};
 use crate::campaign::{Limits, RunRequest};
 use crate::outcome::{RunResult, StoryKind, Verdict, ViolationKind};
-use crate::run::visit::{DebugRequest, ObservedRun};
-use crate::run::{self, Catalog, mode};
-use crate::story::ThreadPolicy;
+use crate::run::Catalog;
+use crate::run::{DebugRequest, ObservedRun};
 use crate::support::prefix::prefix;
 use crate::support::test_program::pass_arguments;
 use crate::support::{
@@ -100,11 +98,11 @@ impl DebugCommand {
             return self.write_cores(stories, subject, Path::new("cores"));
         }
         // A trial run shows whether the Rust story starts executables, and whether its tasks need threads.
-        let trial = repeat(RunRequest { is_first_attempt: true, ..request.clone() }, self.limits)?;
+        let trial = repeat(request.clone(), self.limits)?;
         if self.has_stop_point() && trial.profile == StoryKind::Executables {
             return self.follow_executable(stories, subject);
         }
-        self.start_gdb(mode::needs_threads(&trial))
+        self.start_gdb(trial.had_threads)
     }
 
     fn has_stop_point(&self) -> bool {
@@ -122,8 +120,7 @@ impl DebugCommand {
             return Err(refuse("stepping through an executable needs Linux on x86-64"));
         }
         let story = stories.story_of(&request).map_err(CommandError::Usage)?;
-        // This policy marks a Rust test whose tasks may need real threads.
-        if story.threads() == ThreadPolicy::AfterTrial {
+        if story.has_trials() {
             return Err(CommandError::usage(
                 "--listen and --process are for story files; without them, `debug` runs this test under gdb",
             ));
@@ -208,15 +205,13 @@ impl DebugCommand {
     /// Makes the run that gdb watches.
     fn run_here(&self, stories: &Catalog, request: &RunRequest, on_threads: bool) -> CommandResult {
         let story = select::story(stories, &request.story)?;
-        let has_threads = on_threads || matches!(mode::first_fork(story), Some(run::ForkMode::Threads));
-        let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
         let at = self.at.unwrap_or_default();
         if self.has_stop_point() {
             debugger::stop_at(self.node.clone(), at);
         }
         // Use this process instead of a fork, since it is the one that gdb watches.
-        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, request, mode, None));
-        let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
+        let outcome =
+            crate::runner::under_debugger(story, request, on_threads).map_err(CommandError::Internal)?;
         print_line(&self.describe(stories, &outcome))?;
         if self.has_stop_point() && !debugger::has_stopped() {
             let node =

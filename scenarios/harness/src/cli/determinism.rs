@@ -16,7 +16,7 @@ use crate::campaign::{RunRequest, Schedules, Workers};
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, Verdict};
 use crate::report::{self, run_name};
-use crate::run::{Catalog, mode};
+use crate::run::Catalog;
 use crate::support::{CommandError, CommandResult, LIKELY_CAUSE, counted, print_json, print_line};
 
 #[derive(Args)]
@@ -184,7 +184,7 @@ impl DeterminismCommand {
         // Runs that need a fork, as linked processes do, are set aside and repeated at fixed addresses.
         let mut need_fork = Vec::new();
         let mut sort = |request: &RunRequest, outcome: RunResult| {
-            if mode::needs_fork(&outcome) { need_fork.push(request.clone()) } else { keep(request, outcome) }
+            if outcome.lacks_isolation() { need_fork.push(request.clone()) } else { keep(request, outcome) }
         };
         let mut queue = requests.iter().cloned();
         self.workers.at_any_addresses().pool().of_program(program).drive(&mut || queue.next(), &mut sort)?;
@@ -208,7 +208,7 @@ impl DeterminismCommand {
         _ = std::fs::remove_file(&path);
         let (outcome, mut decisions) =
             self.workers.at_any_addresses().one().of_program(program).record(request.clone())?;
-        if mode::needs_fork(&outcome) {
+        if outcome.lacks_isolation() {
             (_, decisions) = self.workers.one().of_program(program).record(request)?;
         }
         let trace = if_written(&path, std::fs::read_to_string(&path))?.unwrap_or_default();

@@ -17,7 +17,6 @@ use super::subject::RunArgs;
 use crate::campaign::{RunRequest, SavedRun, write_atomically};
 use crate::outcome::{RunOrigin, RunResult, Verdict};
 use crate::run::Catalog;
-use crate::story::ThreadPolicy;
 use crate::support::{CommandError, CommandResult, Stopwatch, print_json, print_line, shell_word, span};
 use crate::{report, run};
 
@@ -65,8 +64,7 @@ impl ExploreCommand {
             ));
         }
         let story = select::story(stories, &story)?;
-        // This policy marks a test whose tasks may need real threads.
-        if story.threads() == ThreadPolicy::AfterTrial {
+        if story.has_trials() {
             let why = "only a test with the setting `native = true` can be explored";
             return Err(CommandError::usage(format!("{}: {why}", story.name())));
         }

@@ -152,8 +152,8 @@ impl FuzzCommand {
             return Err(error);
         }
 
-        let chosen = campaign.stories()?;
-        let mut overview = Overview::new(&result, &chosen, Some(campaign.folder()));
+        let chosen = campaign.stories();
+        let mut overview = Overview::new(&result, chosen, Some(campaign.folder()));
         overview.corpus = corpus_counts;
         overview.timer = Some(campaign.timer());
         overview.resume = ending.is_err().then(|| self.resume_command(&campaign));
@@ -270,6 +270,7 @@ impl FuzzCommand {
             variables: hash_of_variables(&names),
             stories: names,
             from,
+            first_seeds: Vec::new(),
             seeds: self.seeds.or(if self.time.or(self.cpu).is_some() { None } else { Some(DEFAULT_SEEDS) }),
             time_ms: self.time.map(millis),
             cpu_budget_ms: self.cpu.map(millis),
@@ -334,10 +335,15 @@ impl FuzzCommand {
         let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
         let progress = Progress::of_campaign(if awaits_estimate { plan.total() } else { None }, is_verbose);
         progress.skip(campaign.done());
+        let failed = |tallies: &[_]| format!("{} failed", VerdictCounts::of(tallies).failed);
         campaign.run(pool, known, &must_stop, &mut |event| match event {
             CampaignEvent::Failure(outcome, replay) => progress.aside(|| report_failure(outcome, replay)),
-            CampaignEvent::Counted(tallies) => {
-                progress.step_and(|| format!("{} failed", VerdictCounts::of(tallies).failed));
+            CampaignEvent::Passed(runs, tallies) => {
+                (0..runs).for_each(|_| progress.step_and(|| failed(tallies)));
+                Ok(())
+            }
+            CampaignEvent::Counted(_, _, tallies) => {
+                progress.step_and(|| failed(tallies));
                 if awaits_estimate && let Some(left) = progress.time_left() {
                     awaits_estimate = false;
                     if left > LONG_WAIT {

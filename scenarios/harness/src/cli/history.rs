@@ -3,12 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use serde_json::Value;
+use tempfile::TempDir;
 
 use super::output::{output_file, write_output};
-use super::single_run::repeat_with_trace;
-use crate::campaign::{Limits, RunRequest};
+use crate::campaign::RunRequest;
 use crate::support::{CommandError, CommandResult, FileKind, HISTORY_HEADER};
+
+const FILE: &str = "history.jsonl";
 
 #[derive(Args)]
 pub(super) struct HistoryExport {
@@ -18,18 +19,23 @@ pub(super) struct HistoryExport {
 }
 
 impl HistoryExport {
-    /// Repeats the run to get its history, if `--history` is given.
-    pub(super) fn write(&self, request: &RunRequest, limits: Limits) -> CommandResult<()> {
-        let Some(path) = &self.history else { return Ok(()) };
-        let (_, trace) = repeat_with_trace(RunRequest { traces_history: true, ..request.clone() }, limits)?;
-        // With `traces_history`, the last line of the trace holds the history.
-        let last: Option<Value> =
-            trace.and_then(|trace| serde_json::from_str(trace.lines().next_back()?).ok());
-        let history = last.as_ref().and_then(|line| line["history"].as_str()).ok_or_else(|| {
+    /// Has a run write its history into a new folder, if `--history` is given.
+    pub(super) fn ask(&self, request: RunRequest) -> CommandResult<(RunRequest, Option<TempDir>)> {
+        let folder = self.history.as_ref().map(|_| tempfile::tempdir()).transpose()?;
+        Ok((
+            RunRequest { history: folder.as_ref().map(|folder| folder.path().join(FILE)), ..request },
+            folder,
+        ))
+    }
+
+    /// Copies the history from that folder.
+    pub(super) fn write(&self, folder: Option<TempDir>) -> CommandResult<()> {
+        let (Some(path), Some(folder)) = (&self.history, folder) else { return Ok(()) };
+        let history = std::fs::read(folder.path().join(FILE)).map_err(|_| {
             CommandError::usage(
                 "--history: this run has no history to export.\n    A story file needs [check], and a story in Rust a check of its history",
             )
         })?;
-        Ok(write_output(path, history.as_bytes())?)
+        Ok(write_output(path, &history)?)
     }
 }

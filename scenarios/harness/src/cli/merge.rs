@@ -8,7 +8,7 @@ use super::output::input_file;
 use super::publish::PublishOptions;
 use crate::campaign::{ShardResult, Workers, merge};
 use crate::report::Overview;
-use crate::story::Story;
+use crate::run::Catalog;
 use crate::support::CommandResult;
 
 #[derive(Args)]
@@ -27,7 +27,7 @@ pub(crate) struct MergeCommand {
 }
 
 impl MergeCommand {
-    pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
+    pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         // Do not let `--json` overwrite the result of a shard.
         self.publish.json.as_deref().map_or(Ok(()), ShardResult::refuse_as_output)?;
         let shards =

@@ -1,7 +1,6 @@
-//! The campaign of `stormglass exec`. Its front end runs the seeds of one program after another, and this file counts
-//! and reports them by the rules of `fuzz`.
+//! The result of `stormglass exec`, which runs a [`Campaign`] for one program after another, and reports them together.
 
-use std::cell::RefCell;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,10 +8,10 @@ use std::time::Duration;
 use super::progress::Progress;
 use super::publish::ReportOptions;
 use crate::campaign::{
-    AssignedRun, BudgetGate, CampaignPlan, CampaignResult, KnownFailures, RunRequest, StoryCost, StoryTally,
-    TimeSpent, Timer, Workers,
+    Campaign, CampaignEvent, CampaignPlan, CampaignResult, KnownFailures, Schedules, StoryTally, Timer,
+    Workers,
 };
-use crate::outcome::{EXEC, Failure, MissingEvidence, RunResult, Verdict};
+use crate::outcome::{EXEC, Failure, MissingEvidence, RunResult, StoryKind, Verdict};
 use crate::report::{self, Overview, VerdictCounts};
 use crate::story::Story;
 use crate::support::{CommandError, CommandResult, interrupt, shell_word};
@@ -62,7 +61,8 @@ impl ExecCampaign {
         cpu: Option<Duration>,
         reports: &ReportOptions,
     ) -> CommandResult<Self> {
-        let story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
+        let story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {})
+            .with_profile(StoryKind::Command);
         let mut known = reports.known_failures()?.unwrap_or_default();
         // A known failure that is listed under the name of one program applies to all of them.
         for name in &names {
@@ -95,54 +95,35 @@ impl ExecCampaign {
     pub fn run(
         &mut self,
         program: usize,
-        request: &RunRequest,
+        command: Option<serde_json::Value>,
         workers: Workers,
         done: &mut dyn FnMut(RunResult, Option<String>) -> std::io::Result<()>,
     ) -> CommandResult<()> {
-        let CampaignPlan { from, seeds, .. } = self.plan;
-        let request = RunRequest { rules: self.known.rules(EXEC), ..request.clone() };
-        let mut requests = (0..seeds.unwrap_or(u64::MAX))
-            .map(|n| RunRequest { tag: n as usize, seed: from.wrapping_add(n), ..request.clone() })
-            .peekable();
-        let total = if self.cpu_left.is_none() { seeds } else { None };
-        let progress = Progress::of_campaign(total, self.reports.verbose);
-        // The first error of `done`, after which no further run starts.
-        let output_error = std::cell::OnceCell::new();
-        let mut pool = workers.pool();
-        let timer = Timer::start();
-        let budget = RefCell::new(self.budget_of(program));
-        let mut next = |worker| {
-            requests.next_if(|request| {
-                let run = AssignedRun { tag: request.tag, story: 0, worker };
-                output_error.get().is_none() && budget.borrow_mut().admit(run, timer.read())
-            })
-        };
-        let mut count = |request: &RunRequest, outcome: RunResult| {
-            budget.borrow_mut().finish(request.tag, timer.read());
-            let is_new = self.tallies[program].count(&outcome).is_new;
-            let is_reported = is_new && !outcome.failures.iter().all(|failure| self.knows(failure));
-            let tally = &self.tallies[program..=program];
-            progress.step_and(|| format!("{} failed", VerdictCounts::of(tally).failed));
-            let with_name = || RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
-            let text = is_reported.then(|| report::verdict(&with_name(), false));
-            if let Err(error) = progress.aside(|| done(outcome, text)) {
-                output_error.get_or_init(|| error);
+        let cpu_budget_ms = self.cpu_left.map(|left| millis(left) / (self.tallies.len() - program) as u64);
+        let plan =
+            CampaignPlan { cpu_budget_ms, schedule: Schedules::One(Default::default()), ..self.plan.clone() };
+        let mut campaign = Campaign::in_memory(plan, &self.story, command);
+        let progress =
+            Progress::of_campaign(self.plan.seeds.filter(|_| cpu_budget_ms.is_none()), self.reports.verbose);
+        let (mut pool, mut text) = (workers.pool(), None);
+        let ran = campaign.run(&mut pool, &self.known, &Cell::new(false), &mut |event| match event {
+            CampaignEvent::Failure(outcome, _) => {
+                let named = RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
+                text = Some(report::verdict(&named, false));
+                Ok(())
             }
-        };
-        let must_stop = || false;
-        let driven = pool.drive_by_worker(&mut next, &mut count, &must_stop);
-        self.cpu_left = self.cpu_left.map(|left| left.saturating_sub(budget.borrow().committed_cpu()));
+            CampaignEvent::Passed(..) => unreachable!("executables run in no batches"),
+            CampaignEvent::Counted(_, outcome, tallies) => {
+                progress.step_and(|| format!("{} failed", VerdictCounts::of(tallies).failed));
+                progress.aside(|| done(outcome.clone(), text.take()))
+            }
+        });
+        // One seed runs again, to check its determinism.
+        let spent = campaign.timer().read().cpu.mul_f64(1.0 + 1.0 / campaign.done().max(1) as f64);
+        self.cpu_left = self.cpu_left.map(|left| left.saturating_sub(spent));
         self.cpu_ms[program] = (pool.cpu_seconds().get() * 1e3) as u64;
-        Ok(output_error.into_inner().map_or(driven, Err)?)
-    }
-
-    /// Returns the gate that admits runs while they fit the program's share. The program is its only story, number 0.
-    fn budget_of(&self, program: usize) -> BudgetGate {
-        let share = self.cpu_left.map(|left| millis(left) / (self.tallies.len() - program) as u64);
-        // Reserve time for running one seed again, which checks its determinism.
-        let cost = StoryCost { has_second_run: true, ..StoryCost::default() };
-        let plan = CampaignPlan { cpu_budget_ms: share, ..CampaignPlan::default() };
-        BudgetGate::new(&plan, vec![cost], TimeSpent::default())
+        self.tallies[program] = campaign.tally().clone();
+        ran
     }
 
     /// Returns whether `--known` lists a failure.

@@ -11,8 +11,8 @@ use super::missing_inputs;
 use super::output::{html_folder, input_file, output_file, write_output};
 use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, ShardResult, StoryTally, Workers};
 use crate::report::{self, Overview, SummaryDetail};
+use crate::run::Catalog;
 use crate::run::source_coverage::LCOV_HEADER;
-use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::{
     CommandError, CommandResult, FileKind, WIDTH, first_that_fit, print_line, printable, shell_word, wrapped,
@@ -220,7 +220,7 @@ impl PublishOptions {
     pub(super) fn publish(
         &self,
         overview: &Overview<'_>,
-        stories: &[Story],
+        stories: &Catalog,
         workers: Workers,
         remaining_work: impl FnOnce(),
     ) -> CommandResult {

@@ -11,7 +11,7 @@ use crate::campaign::{Limits, RunRequest};
 use crate::outcome::{PinnedSettings, RunResult, Verdict};
 use crate::report;
 use crate::run::Catalog;
-use crate::run::passes::REHEARSAL_SEED;
+use crate::runner::REHEARSAL_SEED;
 use crate::support::{CommandError, CommandResult, print_line, printable, real_time, shell_word, wrapped};
 
 #[derive(Args)]
@@ -67,7 +67,9 @@ impl RehearseCommand {
             return Ok(Verdict::Undecided.exit_code());
         }
         let settings = PinnedSettings::arguments(&with_faults.rules.settings.pinned);
-        let cpu_time = real_time(self.measure_cpu_time(with_faults)?);
+        let cpu_time = real_time(
+            self.measure_cpu_time(RunRequest { controls: Some(outcome.as_controls()), ..with_faults })?,
+        );
         print_line(&format!("  one seed with faults takes {cpu_time} of CPU time"))?;
         print_line(&report::command_line("next", &format!("fuzz {story}{settings} --time 1m")))?;
         print_line(&conclusion(&outcome))?;
@@ -76,7 +78,7 @@ impl RehearseCommand {
 
     fn measure_cpu_time(&self, request: RunRequest) -> CommandResult<Duration> {
         let mut pool = self.limits.pool(1);
-        pool.run_all(vec![request.into_first_pass()])?;
+        pool.run_all(vec![request])?;
         Ok(Duration::from_secs_f64(pool.cpu_seconds().get()))
     }
 }

@@ -80,12 +80,11 @@ impl ReplayCommand {
             output_or(self.trace.clone(), selected.default_output("trace.jsonl"), FileKind::Trace)?;
         let shrink_summary = selected.shrink_summary();
         let fault_free = FaultFreeRun::new(request, limits, self.html.as_deref())?;
-        let (outcome, trace) = self.make_run(fault_free.logged_request(), selected.finding(), stories)?;
+        let (logged, history) = self.history.ask(fault_free.logged_request())?;
+        let (outcome, trace) = self.make_run(logged, selected.finding(), stories)?;
         let (outcome, trace) = (&outcome, trace.as_deref());
         let trace_path = self.save_trace(trace_path, outcome, trace)?;
-        if let Some(path) = &self.pcap {
-            super::pcap::write(path, trace)?;
-        }
+        self.pcap.iter().try_for_each(|path| super::pcap::write(path, trace))?;
         let run_arguments = self.run.arguments_to_repeat(stories, file.is_some(), outcome, limits);
 
         let replayed =
@@ -123,7 +122,7 @@ impl ReplayCommand {
                 print_line(&line)?;
             }
         }
-        self.history.write(request, limits)?;
+        self.history.write(history)?;
         if let Some(path) = &self.html {
             let passing = fault_free.trace_for(outcome, trace)?;
             let page = page_of(outcome, shrink_summary, passing.as_deref());

@@ -51,7 +51,8 @@ impl RunCommand {
         let shrink_summary = selected.shrink_summary();
         let is_shrunk = shrink_summary.is_some();
         let fault_free = FaultFreeRun::new(request, self.limits, self.html.as_deref())?;
-        let (outcome, trace) = self.make_run(fault_free.logged_request(), story_kind, is_shrunk)?;
+        let (logged, history) = self.history.ask(fault_free.logged_request())?;
+        let (outcome, trace) = self.make_run(logged, story_kind, is_shrunk)?;
         let trace = trace.as_deref();
         let run_arguments =
             self.run.arguments_to_repeat(stories, selected.file.is_some(), &outcome, self.limits);
@@ -70,7 +71,7 @@ impl RunCommand {
                 suggestions.extend(run_text::next(&outcome, &run_arguments, stories));
             }
         }
-        self.history.write(request, self.limits)?;
+        self.history.write(history)?;
         if let Some(path) = &self.html {
             let passing = fault_free.trace_for(&outcome, trace)?;
             let page = page_of(&outcome, shrink_summary, passing.as_deref());

@@ -85,17 +85,16 @@ fn trace_for_report(
 ) -> OutcomeAndTrace {
     let folder = tempfile::tempdir()?;
     let mut file = folder.path().join("trace.jsonl");
-    let request = RunRequest { lists_faults: true, trace: Some(file.clone()), ..request };
+    let request = RunRequest { trace: Some(file.clone()), ..request };
     let outcome = run(request.clone(), limits)?;
     let has_untraced_value = outcome.disputed_value.is_some() && outcome.disputed_value != request.follows;
-    if has_untraced_value && !request.traces_history && !outcome.is_cut_short() {
+    if has_untraced_value && !outcome.is_cut_short() {
         let second_file = folder.path().join("searched.jsonl");
         let second = RunRequest {
             trace: Some(second_file.clone()),
             follows: outcome.disputed_value.clone(),
             shows_logs: false,
-            decisions: None,
-            ..request
+            ..request.without_files()
         };
         if repeat(second, limits)?.digest == outcome.digest {
             file = second_file;

@@ -17,10 +17,9 @@ use crate::campaign::{Attachments, Limits, RunRequest, SavedRun, Schedules, mani
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, StoryKind, ViolationKind};
 use crate::run::Catalog;
+use crate::run::ObservedRun;
 use crate::run::inputs::changes::{InputChanges, listed};
 use crate::run::inputs::{self, FOLDER, Manifest, TrustedStories};
-use crate::run::visit::run_with_retries;
-use crate::story::ThreadPolicy;
 use crate::support::inputs::changed_hashes;
 use crate::support::{CommandError, CommandResult, begins_with, print_note, printable, shell_word};
 
@@ -331,20 +330,22 @@ impl SelectedRun {
         stories: &Catalog,
         limits: Limits,
         time: Duration,
-        visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
+        visitor: impl AsyncFnOnce(World) + Clone + Send + Sync + 'static,
     ) -> CommandResult<RunResult> {
         let request = RunRequest { memory: Some(limits.memory), ..self.request };
         let story = stories.story_of(&request).map_err(CommandError::Usage)?;
-        if story.threads() == ThreadPolicy::AfterTrial {
+        if story.has_trials() {
             return Err(CommandError::usage("this story runs on threads of the test; `debug` looks into it"));
         }
         let timeout = limits.timeout.or(story.timeout).or(Some(limits.timeout()));
-        let request = &mut RunRequest { timeout, ..request };
-        Ok(run_with_retries(&story, request, move |sim| sim.visit_at(time, visitor)))
+        let run = ObservedRun { story, request: RunRequest { timeout, ..request } };
+        Ok(run
+            .visit(&|request| stories.story_of(request).ok(), &|sim| sim.visit_at(time, visitor.clone()))
+            .result)
     }
 }
 
-/// Names the private inputs of a finding that this machine lacks. Returns whether there are any.
+/// Names the private inputs of a finding that the host lacks. Returns whether there are any.
 fn note_lacking(manifest: &Manifest) -> bool {
     let Some(names) = listed(manifest.lacking.iter().map(|query| &query.name)) else { return false };
     print_note(format!(

@@ -20,7 +20,7 @@ use tokio::sync::oneshot;
 use super::caller::{CallError, UserFunctions};
 use super::library::{CallQueue, Library, LibraryCall};
 use super::{Change, Cluster, ConnectionMode, Membership, OpError, Remote, Workload};
-use crate::outcome::merge::restart_warning;
+use crate::outcome::restart_warning;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
 

@@ -23,7 +23,7 @@ const LINE_LEAD: u64 = 1_000_000;
 pub(crate) struct FaultLog {
     /// The planners' steps, from which a finding replays, for each storm with a fault strategy.
     pub(crate) scripts: Vec<Script>,
-    pub(crate) entries: Vec<LoggedFault>,
+    pub(crate) entries: Vec<FaultRecord>,
     pub(crate) missed: Vec<SkipReason>,
     /// The kinds of faults that the story has asked for.
     pub(crate) enabled: Vec<Kind>,
@@ -39,17 +39,36 @@ pub(crate) enum SkipReason {
     Role(&'static str),
 }
 
-/// A fault that took effect, in three forms: `text` for people, `parts` for story files, and `applied` for other runs.
-pub(crate) struct LoggedFault {
+/// The record of a fault that took effect. Its id is its place in the log, counted from 1.
+pub(crate) struct FaultRecord {
     pub(super) kind: Kind,
     /// Its time in the world.
     pub(super) during: Range<Duration>,
+    /// The number of events before it began, and before it ended if it has.
+    pub(super) events: (u64, Option<u64>),
     pub(super) is_active: bool,
     pub(super) text: String,
-    /// The fault as entries of a fixed sequence. A partition has one entry for each of its cuts.
-    pub(crate) parts: Vec<InjectedFault>,
+    /// What it has struck. A partition has one entry for each of its cuts.
+    pub(super) targets: Vec<FaultScope>,
+    pub(super) storm_began: Duration,
+    /// The random number that decides details such as the flipped bit.
+    pub(super) random: u64,
     /// Its circumstances, if a strategy or a crash point has caused it.
     pub(crate) applied: Option<AppliedFault>,
+}
+
+/// A [`FaultRecord`] in a trace. Times are in nanoseconds.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct TracedFault {
+    id: u64,
+    pub(crate) kind: Kind,
+    pub(crate) start: u64,
+    pub(crate) end: u64,
+    /// The id of the last event before it began, and before it ended if it has.
+    pub(crate) after_event: u64,
+    pub(crate) until_event: Option<u64>,
+    pub(crate) targets: Vec<FaultScope>,
+    text: String,
 }
 
 /// The circumstances of a fault, with which another seed, program or kernel can get a similar one. Servers are
@@ -140,8 +159,11 @@ pub struct InjectedFault {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct FaultScope {
-    /// The targets, by name or by role.
+    /// The targets, by name. In a `sequence` they may be roles.
     pub(crate) nodes: Vec<String>,
+    /// The role by which a `sequence` names them, in place of `nodes` and `from`.
+    #[serde(skip)]
+    pub(super) role: Option<&'static str>,
     /// The nodes at the other end of the affected links.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) from: Vec<String>,
@@ -178,14 +200,30 @@ impl FaultLog {
     }
 }
 
-impl LoggedFault {
+impl FaultRecord {
     pub(super) fn end_at(&mut self, time: Duration) {
         self.during.end = time;
         self.is_active = false;
-        let lasts_ns = self.lasts().as_nanos() as u64;
-        for part in &mut self.parts {
-            part.lasts_ns = lasts_ns;
-        }
+    }
+
+    pub(crate) fn traced(&self, id: u64) -> TracedFault {
+        let [start, end] = [self.during.start, self.during.end].map(crate::support::nanos);
+        let (after_event, until_event) = self.events;
+        let (targets, text) = (self.targets.clone(), self.text.clone());
+        TracedFault { id, kind: self.kind, start, end, after_event, until_event, targets, text }
+    }
+
+    /// Returns the fault as entries of a fixed sequence.
+    pub(crate) fn as_sequence(&self) -> impl Iterator<Item = InjectedFault> {
+        let times = [self.storm_began, self.during.start - self.storm_began, self.lasts()];
+        let [storm_began_ns, at_ns, lasts_ns] = times.map(crate::support::nanos);
+        self.targets.iter().cloned().map(move |mut struck| {
+            if let Some(role) = struck.role.take() {
+                (struck.nodes, struck.from) = (vec![role.into()], Vec::new());
+            }
+            let variant = self.kind.has_variants().then(|| format!("{:x}", self.random));
+            InjectedFault { kind: self.kind, storm_began_ns, at_ns, lasts_ns, struck, variant }
+        })
     }
 
     fn lasts(&self) -> Duration {
@@ -193,7 +231,7 @@ impl LoggedFault {
     }
 }
 
-impl fmt::Display for LoggedFault {
+impl fmt::Display for FaultRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lasts =
             if self.during.is_empty() { String::new() } else { format!(" for {}", span(self.lasts())) };
@@ -240,7 +278,7 @@ impl AppliedFault {
 impl InjectedFault {
     /// Formats the fault as an entry of a `sequence`.
     pub(crate) fn to_toml(&self) -> String {
-        let FaultScope { nodes, from, one_way, command, on } = &self.struck;
+        let FaultScope { nodes, from, one_way, command, on, .. } = &self.struck;
         let time = |ns: u64| json!(format!("{}ms", (ns / 1000) as f64 / 1e3));
         let at = time(self.at_ns.saturating_sub(if on.is_some() { LINE_LEAD } else { 0 }));
         let fields = [

@@ -1,7 +1,7 @@
 //! The simulated operator, who restarts a server after a disk error. A correct server may then exit, or refuse work.
 //!
 //! A server that has exited is restarted as soon as its disk works again. One that still runs is left alone, so that
-//! its own recovery code is tested. Only if the run then gets stuck does `run/passes/` repeat it with restarts.
+//! its own recovery code is tested. Only if the run then gets stuck does the runner repeat it with restarts.
 
 use std::cell::RefCell;
 use std::rc::Rc;

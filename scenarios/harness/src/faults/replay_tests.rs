@@ -9,7 +9,7 @@ use stormglass_sim::{Schedule, fs};
 use crate::campaign::{RunRequest, SavedRun};
 use crate::cluster::{KvOp, Workload};
 use crate::outcome::RunResult;
-use crate::run::{ExecutionMode, on_fresh_thread};
+use crate::run;
 use crate::weather::Kind;
 use crate::{Stage, Story, Weather};
 
@@ -38,7 +38,7 @@ async fn forgetful(stage: Stage) {
 
 fn run(request: &RunRequest) -> RunResult {
     let story = Story::new("test/forgetful", "it keeps its data", forgetful);
-    on_fresh_thread(&story, request, ExecutionMode::Tasks, None).attempt.outcome
+    run::once(&story, request, None)
 }
 
 fn scripts_replay(seeds: u64) {

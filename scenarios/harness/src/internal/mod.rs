@@ -9,6 +9,7 @@ pub use crate::campaign::{
 };
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
 pub use crate::cli::debug_info::warn_of_missing_lines;
+pub use crate::cli::failure::{SavedFailure, save_failure};
 pub use crate::cli::fuzz::FuzzCommand;
 pub use crate::cli::html::{save, write_page};
 pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, output_or, write_output};
@@ -16,7 +17,6 @@ pub use crate::cli::programs::{EarlyEnd, ExecCampaign};
 pub use crate::cli::progress::Progress;
 pub use crate::cli::publish::ReportOptions;
 pub use crate::cli::run_text::describe;
-pub use crate::cli::save_failure::{SavedFailure, save_failure};
 pub use crate::cli::search::{SeedSearch, has_shard_variable, search};
 pub use crate::cli::second_run::repeats;
 pub use crate::cli::single_run::run_with_trace;
@@ -34,12 +34,12 @@ pub use crate::report::{
     command as command_line, details as failure_details, failure as failure_text,
     headline as failure_headline, remark_lines, title as failure_title, titles as failure_titles,
 };
-pub use crate::run::visit::{DebugRequest, ObservedRun};
 pub use crate::run::{Catalog, RunRequest, StoryLoader};
+pub use crate::run::{DebugRequest, ObservedRun};
 pub use crate::story::context::evidence::for_reports::show_stack;
 pub use crate::story::history::violation;
 pub use crate::story::servers::Servers;
-pub use crate::story::starts::SharedStarts;
+pub use crate::story::starts::{SetupFaults, SharedStarts};
 pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::prefix::set_prefix;

@@ -1,11 +1,11 @@
 //! Describes which operations work through which servers and clients. A *rehearsal*, a run without faults, measures
-//! that as the *baseline*, and `run/passes/mod.rs` compares a seed with it. Used throughout the harness.
+//! that as the *baseline*, and a seed is compared with it. Used throughout the harness.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Experiment, LoadSample};
+use super::{Experiment, LoadSample, Verdict};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum RequestKind {
@@ -48,25 +48,14 @@ pub(crate) struct Measurement {
 
 /// The record of what works without faults, and so must work again after them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Baseline {
-    pub(crate) source: BaselineSource,
+#[serde(default)]
+pub(crate) struct Baseline {
     pub(crate) measurements: Vec<Measurement>,
     /// Whether the system works as well after the administrative actions as before, so no action removes a server.
     pub(crate) survives_actions: bool,
     /// The errors of those classes of requests for which a seed has asked.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) load: Vec<LoadSample>,
-}
-
-/// Where a [`Baseline`] comes from.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) enum BaselineSource {
-    /// The run itself has measured it, before any fault.
-    #[default]
-    ThisRun,
-    PassedRehearsal,
-    /// The rehearsal was undecided, or had only known failures.
-    UndecidedRehearsal,
-    FailedRehearsal,
 }
 
 impl Baseline {
@@ -92,11 +81,10 @@ impl Baseline {
         self.share_of(&Capability::Action(action.into())).is_some()
     }
 
-    /// Returns the capabilities that only some have. There are none unless the rehearsal has passed.
+    /// Returns the capabilities that only some have.
     pub(crate) fn roles(&self) -> RoleCounts {
         // An operation other than a plain read or write must work for at least one.
         let is_role = |found: &&Measurement| match found.capability {
-            _ if self.source != BaselineSource::PassedRehearsal => false,
             Capability::Replies
             | Capability::Servers(RequestKind::Read | RequestKind::Write)
             | Capability::Clients(RequestKind::Read | RequestKind::Write) => found.share != WorkingShare::All,
@@ -107,10 +95,10 @@ impl Baseline {
     }
 }
 
-/// The part of a [`Baseline`] that findings store: what only some servers or clients can do, such as a leader's writes.
+/// The part of a [`Baseline`] that says what only some servers or clients can do, such as a leader's writes.
 /// Once a run has found that number working, it probes the others only once, with a short timeout.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct RoleCounts(Vec<Measurement>);
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct RoleCounts(Vec<Measurement>);
 
 impl RoleCounts {
     pub(crate) fn share_of(&self, capability: &Capability) -> Option<WorkingShare> {
@@ -122,7 +110,7 @@ fn share_of(measurements: &[Measurement], capability: &Capability) -> Option<Wor
     measurements.iter().find(|found| found.capability == *capability).map(|found| found.share)
 }
 
-/// What an execution tells `run/passes/mod.rs`, besides its verdict.
+/// What an execution tells the runner, besides its verdict.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Examination {
@@ -163,11 +151,12 @@ pub(crate) struct Suspicions {
     pub(crate) warnings: BTreeSet<String>,
     /// Whether a request went to another server than its adapter would have chosen.
     pub(crate) has_redirected: bool,
-    /// The actions that were repeated without knowing whether they are repeatable.
+    /// The actions that the ending has repeated.
     pub(crate) repeated: Vec<String>,
-    /// Whether a fault struck while a setup client ran, so that the setup may be incomplete or done twice.
-    pub(crate) has_disturbed_setup: bool,
-    pub(crate) has_begun_final_checks: bool,
+    /// Whether the setup has failed during faults, and again after them.
+    pub(crate) has_failed_setup: bool,
+    /// Whether the run has ended at its start, because it is a cluster test without controls.
+    pub(crate) lacks_controls: bool,
     /// Whether the last probes have found everything working, so that no refusal explains a failed client.
     pub(crate) has_seen_health: bool,
     /// The servers that have had a disk error, and still run.
@@ -179,6 +168,13 @@ pub(crate) struct Suspicions {
     pub(crate) clients: BTreeSet<String>,
 }
 
+impl Suspicions {
+    /// Returns whether a run with this verdict may need another execution.
+    pub(crate) fn raise_doubts(&self, verdict: Verdict) -> bool {
+        verdict != Verdict::Holds || !self.shortfalls.is_empty() || !self.load.is_empty()
+    }
+}
+
 /// One step of a rehearsal, with the system's answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RehearsalStep {
@@ -188,4 +184,12 @@ pub struct RehearsalStep {
     pub answer: String,
     /// Whether it has succeeded.
     pub ok: bool,
+}
+
+/// Returns the warning about a live server that the simulated operator had to restart.
+pub(crate) fn restart_warning(server: &str) -> String {
+    format!(
+        "only a restart cured {server}, which had stayed up after a disk error (if it must recover by itself, turn \
+         the simulated `operator` off)"
+    )
 }

@@ -8,7 +8,7 @@ use super::RequestClass;
 ///
 /// If a server crashes in that run, the user is told, but the test does not fail.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Experiment {
+pub(crate) enum Experiment {
     /// Cuts a replica off, to see whether its state then differs.
     CutOff,
     /// Tries the requests with large values or several keys.

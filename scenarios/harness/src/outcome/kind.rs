@@ -76,8 +76,8 @@ kinds! {
     Refused = "refused",
     /// A story created a linked process in a run that had no operating system process of its own.
     NeedsFork = "needs a fork",
-    /// A native node made a blocking call or used tokio's runtime. The seed must run again in the
-    /// slower mode that gives such nodes real threads.
+    /// A native node made a blocking call or used tokio's runtime. That needs real threads,
+    /// which the test rules out.
     NeedsThreads = "needs threads",
     /// The story needs something that this platform lacks, such as linked processes.
     Unsupported = "unsupported",

@@ -2,6 +2,7 @@
 //! decides the verdict.
 
 mod clue;
+mod controls;
 mod examination;
 mod exercised;
 mod experiment;
@@ -11,11 +12,9 @@ mod kind;
 mod lineage;
 mod load_sample;
 mod mask;
-pub(crate) mod merge;
 mod missing_evidence;
 mod missing_evidence_text;
 mod options;
-mod pass;
 mod phase_costs;
 pub(crate) mod result;
 mod setting_rules;
@@ -42,10 +41,11 @@ pub(crate) use crate::support::is_default;
 pub(crate) use crate::support::quotes::excerpt;
 pub use crate::support::quotes::{ErrorCounts, ErrorSource, QuotedError};
 pub use clue::Clue;
+pub(crate) use controls::{Answer, Controls, RehearsalPlan};
 pub use examination::RehearsalStep;
 pub(crate) use examination::{
-    Baseline, BaselineSource, Capability, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts,
-    Suspicions, WorkingShare,
+    Baseline, Capability, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts, Suspicions,
+    WorkingShare, restart_warning,
 };
 pub(crate) use exercised::{RunFeature, UsageCounts};
 pub(crate) use experiment::Experiment;
@@ -57,7 +57,6 @@ pub(crate) use lineage::RunOrigin;
 pub use load_sample::RequestClass;
 pub(crate) use load_sample::{Confidence, LoadSample};
 pub use mask::without_values;
-pub(crate) use pass::{PassPlan, RehearsalPlan, Repetitions, RunPass};
 pub(crate) use phase_costs::PhaseCosts;
 pub use result::RunResult;
 pub(crate) use setting_rules::{PinnedSettings, SettingRules};

@@ -6,8 +6,8 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use super::{
-    Baseline, BaselineSource, Clue, EventCounts, Failure, FailureSignature, MissingEvidence, RunOptions,
-    RunOrigin, StoryKind, Tested, Tolerance, Verdict, Violation, ViolationKind, is_default,
+    Answer, Clue, Controls, EventCounts, Failure, FailureSignature, MissingEvidence, RunOptions, RunOrigin,
+    StoryKind, Tested, Tolerance, Verdict, Violation, ViolationKind, is_default,
 };
 use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::support::{printable, shell_word};
@@ -51,13 +51,15 @@ pub struct RunResult {
     pub events: u64,
     /// What each phase has cost.
     pub costs: super::PhaseCosts,
-    /// How many servers and clients worked in the rehearsal. This is an input of the run, so a repetition needs it.
-    pub role_counts: super::RoleCounts,
+    /// What the rehearsals have shown. This is an input of the run, so a repetition needs it.
+    pub controls: Controls,
+    /// Whether each task had a thread of its own.
+    pub had_threads: bool,
     /// The number of times that each `sometimes!` and `reachable!` event occurred.
     pub seen: EventCounts,
     /// What the run has tested.
     pub tested: Tested,
-    /// The faults that struck whole nodes and links of a story file. `tested` counts all faults.
+    /// The faults of a story file, as entries of a `sequence`. `tested` counts all faults.
     pub faults: Vec<InjectedFault>,
     /// The duration of the longest fault of each kind, in nanoseconds.
     pub longest_faults_ns: BTreeMap<String, u64>,
@@ -80,20 +82,29 @@ pub struct RunResult {
 }
 
 impl RunResult {
-    /// Returns the role counts with which to repeat the run, or `None` if its process died before reporting them.
-    pub(crate) fn known_role_counts(&self) -> Option<super::RoleCounts> {
-        self.digest.map(|_| self.role_counts.clone())
+    /// Returns the controls with which to repeat the run, if it had any and has reported them.
+    pub(crate) fn known_controls(&self) -> Option<Controls> {
+        (!is_default(&self.controls)).then(|| self.controls.clone())
     }
 
-    /// Returns what works in this run, if it is a rehearsal that got so far.
-    pub(crate) fn baseline(&self) -> Option<Baseline> {
-        let is_new = |failure: &Failure| failure.verdict.is_failure() && !self.rules.knows(failure);
-        let source = match self.verdict {
-            Verdict::Holds => BaselineSource::PassedRehearsal,
-            _ if self.failures.iter().any(is_new) => BaselineSource::FailedRehearsal,
-            _ => BaselineSource::UndecidedRehearsal,
+    /// Returns what this run shows, if it is a rehearsal. Known failures make no difference.
+    pub(crate) fn as_controls(&self) -> Controls {
+        let is_new = |it: &Failure| (it.verdict.is_failure() || it.is_of_system()) && !self.rules.knows(it);
+        let passes = match self.failures.iter().any(is_new) {
+            _ if self.is_cut_short() || self.verdict == Verdict::Broken => Answer::Unknown,
+            true => Answer::No,
+            false if self.is_complete() => Answer::Yes,
+            false => Answer::Unknown,
         };
-        Some(Baseline { source, ..self.examination.rehearsal.baseline.clone()? })
+        let baseline = self.examination.rehearsal.baseline.clone();
+        Controls { baseline, passes, repeats_setup: None, settings: self.settings.clone() }
+    }
+
+    /// Returns whether the run has reached its last checks, or the time at which it was to be cut off.
+    pub(crate) fn is_complete(&self) -> bool {
+        let has_ended_early =
+            self.inconclusive.is_some() || self.gaps.contains(&MissingEvidence::StoryUnfinished);
+        self.digest.is_some() && !self.is_cut_short() && !has_ended_early
     }
 
     /// Adds a warning that remains if the seed is executed again.
@@ -129,7 +140,8 @@ impl RunResult {
             digest: None,
             events: 0,
             costs: Default::default(),
-            role_counts: Default::default(),
+            controls: Controls::default(),
+            had_threads: false,
             seen: EventCounts::new(),
             tested: Tested::default(),
             faults: Vec::new(),

@@ -56,6 +56,8 @@ pub struct Availability {
     /// How many participants have each capability in the rehearsal. Once as many have recovered, the probes do not wait
     /// for the others, unless the baseline demands more.
     pub(crate) role_counts: RoleCounts,
+    /// The capabilities that the baseline has from the rehearsal, and not from this run.
+    adopted: Vec<Capability>,
     /// When each client or server last took part in an answered operation, if there are roles.
     answered_at: BTreeMap<String, Duration>,
     /// All writes, as if one client had made them.
@@ -84,6 +86,29 @@ impl Availability {
         let found =
             self.measure(AttemptCounts::works, |all| all.iter().any(|attempts| attempts.has_result()));
         self.baseline.extend(&found);
+    }
+
+    /// Returns what only some servers or clients can do now, where this run has not seen itself how many should.
+    pub(crate) fn doubts(&self) -> Vec<Measurement> {
+        let is_own =
+            |capability| self.baseline.share_of(capability).is_some() && !self.adopted.contains(capability);
+        // An outage that the run has shown by itself needs no rehearsal, and explains the rest.
+        if self.adopted.is_empty() && self.outages().iter().any(|outage| outage.prevents_pass) {
+            return Vec::new();
+        }
+        let all = [self.shortfalls(), self.filled_roles()].concat();
+        all.iter().filter(|found| !is_own(&found.capability)).cloned().collect()
+    }
+
+    /// Adds a rehearsal to the baseline if it does better than this run, and has not been added. Returns whether it did.
+    pub(crate) fn adopt_if_better(&mut self, rehearsed: &Baseline) -> bool {
+        if !self.adopted.is_empty() || !rehearsed.exceeds(&self.doubts()) {
+            return false;
+        }
+        let all = rehearsed.measurements.iter().map(|found| found.capability.clone());
+        self.adopted = all.filter(|capability| self.baseline.share_of(capability).is_none()).collect();
+        self.baseline.extend(&rehearsed.measurements);
+        true
     }
 
     /// Measures, by the latest attempts, each capability for which every participant has a success or a failure.

@@ -3,8 +3,8 @@
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
+use super::DebugRequest;
 use super::source_coverage::LineReader;
-use super::visit::DebugRequest;
 use super::{RunRequest, inputs};
 use crate::outcome::{RunResult, StoryKind, names_story_file};
 use crate::story::Story;
@@ -39,7 +39,7 @@ pub trait StoryLoader: Sync {
 type DebugServer = fn(DebugRequest<'_>) -> Result<RunResult, CommandError>;
 
 /// The stories of a program. Dereferences to those that are compiled in.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Catalog {
     stories: Vec<Story>,
     front_end: Option<&'static dyn StoryLoader>,

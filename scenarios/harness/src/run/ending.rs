@@ -8,10 +8,10 @@ use stormglass_sim::{Finding, FindingKind, Outcome, Schedule, Sim};
 
 use super::costs::CpuCosts;
 use super::{
-    CompletedRun, ExecutionMode, RunAttempt, RunRequest, backtrace, branch, exercised, limits, panic_message,
-    trace_end, waits,
+    CompletedRun, RunAttempt, RunRequest, backtrace, branch, exercised, limits, panic_message, trace_end,
+    unsupported, waits,
 };
-use crate::faults::log::LoggedFault;
+use crate::faults::log::{FaultLog, FaultRecord};
 use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
 use crate::outcome::{Failure, PhaseCosts, RunResult, StoryKind, StuckNode, Verdict, Violation};
 use crate::story::Story;
@@ -35,7 +35,7 @@ pub(super) struct EndedRun<'a> {
 
 impl EndedRun<'_> {
     /// Drops the simulator, checks the run, and builds its result.
-    pub(super) fn conclude(mut self, sim: Sim, mode: &ExecutionMode) -> CompletedRun {
+    pub(super) fn conclude(mut self, sim: Sim) -> CompletedRun {
         let Self { story, request, context, .. } = self;
         let evidence = &context.evidence;
 
@@ -64,7 +64,7 @@ impl EndedRun<'_> {
 
         // Decide the verdict.
         let (mut failures, mut collected) =
-            self.check(request.traces_history && story_kind.has_code_in_worker());
+            self.check(request.history.is_some() && story_kind.has_code_in_worker());
         stuck_node.inspect(|node| node.take_blame_for_limit(&mut failures));
         collected.facts.ended_at = self.world.now;
         collected.examination.suspicions.clients = collected.facts.client_roles();
@@ -100,17 +100,20 @@ impl EndedRun<'_> {
             tested.strategies.extend(script.strategies.iter().cloned().map(once));
         }
 
-        let history = collected.history.take();
-        let dispute = collected.dispute.take();
-        let mut outcome = RunResult { profile: story_kind, costs, ..self.result(collected, conclusion) };
+        let (history, dispute) = (collected.history.take(), collected.dispute.take());
+        let mut faults = context.faults.take_log();
+        faults.close(self.world.now);
+        trace_end::add_faults(self.world.trace.as_mut(), &faults.entries, self.world.now);
+        let mut outcome =
+            RunResult { profile: story_kind, costs, ..self.result(collected, conclusion, faults) };
         context.clear();
         if backtrace::is_captured(story, request) {
             backtrace::append(&mut outcome, &self.world.findings);
         }
-        trace_end::finish(request, &mut outcome, self.world.trace.as_mut(), dispute, history);
+        trace_end::add_dispute(request, &mut outcome, self.world.trace.as_mut(), dispute);
         let attempt =
-            RunAttempt { costs: CpuCosts::of(&executables.usage), ..RunAttempt::new(outcome, mode) };
-        CompletedRun { attempt, trace: self.world.trace, endless_loop: executables.endless_loop }
+            RunAttempt { costs: CpuCosts::of(&executables.usage), ..unsupported::explain(outcome).into() };
+        CompletedRun { attempt, trace: self.world.trace, history }
     }
 
     /// Returns all failures and the other evidence. With `exports_history`, that includes the file for `--history`.
@@ -143,7 +146,12 @@ impl EndedRun<'_> {
     }
 
     /// Combines the conclusion with the run's settings, faults and counts.
-    fn result(&self, mut collected: CollectedEvidence, conclusion: Conclusion) -> RunResult {
+    fn result(
+        &self,
+        mut collected: CollectedEvidence,
+        conclusion: Conclusion,
+        mut fault_log: FaultLog,
+    ) -> RunResult {
         let Self { story, request, context, world, .. } = self;
         let Conclusion { verdict, failures, gaps, inconclusive, mut tested } = conclusion;
         if verdict.is_failure() {
@@ -158,13 +166,11 @@ impl EndedRun<'_> {
                 tested.notes.insert(note, 1);
             }
         }
-        let mut fault_log = context.faults.take_log();
-        fault_log.close(world.now);
         let weather = take_weather(&mut collected, &fault_log.entries);
         let longest_faults_ns = fault_log.longest_faults_ns();
         let mut faults = Vec::new();
-        if story.profile() == StoryKind::StoryFile || request.lists_faults {
-            faults.extend(fault_log.entries.iter().flat_map(|entry| entry.parts.clone()));
+        if story.profile() == StoryKind::StoryFile {
+            faults.extend(fault_log.entries.iter().flat_map(FaultRecord::as_sequence));
         }
         // The result of a passing run omits the steps and scripts that would replay its faults.
         if verdict == Verdict::Holds {
@@ -196,7 +202,8 @@ impl EndedRun<'_> {
             digest: Some(world.digest),
             events: world.events,
             costs: PhaseCosts::default(),
-            role_counts: context.setup.role_counts.clone(),
+            controls: context.setup.controls.clone(),
+            had_threads: false,
             seen: collected.seen,
             tested,
             faults,
@@ -221,7 +228,7 @@ fn missing_points_note(why: &str) -> String {
 }
 
 /// Describes the injected faults and the lies of Byzantine nodes, for `RunResult::weather`.
-fn take_weather(collected: &mut CollectedEvidence, faults: &[LoggedFault]) -> Vec<String> {
+fn take_weather(collected: &mut CollectedEvidence, faults: &[FaultRecord]) -> Vec<String> {
     let mut lines = std::mem::take(&mut collected.weather);
     let (earlier, latest) = faults.split_at(faults.len().saturating_sub(MAX_LISTED_FAULTS));
     if !earlier.is_empty() {

@@ -1,4 +1,4 @@
-//! Runs one story with one seed. All entry points lead to [`perform`], which creates the world and runs the story in
+//! Makes one attempt at a run. All entry points lead to [`perform`], which creates the world and runs the story in
 //! it. `ending.rs` then determines the [`RunResult`].
 
 mod backtrace;
@@ -7,19 +7,17 @@ mod catalog;
 pub(crate) mod costs;
 mod ending;
 mod exercised;
-pub(crate) mod fork;
-pub(crate) mod held_output;
 pub(crate) mod inputs;
 mod limits;
 pub(crate) mod mode;
-pub(crate) mod passes;
+mod observed;
+mod outputs;
 mod portfolio;
 mod request;
 pub(crate) mod source_coverage;
 pub(crate) mod start;
 mod trace_end;
 pub(crate) mod unsupported;
-pub(crate) mod visit;
 pub(crate) mod waits;
 
 use std::any::Any;
@@ -30,13 +28,14 @@ use stormglass_sim::activity::SimulatorRules;
 use stormglass_sim::chance::DecisionListener;
 use stormglass_sim::schedule::search::Run;
 use stormglass_sim::trace::Output;
-use stormglass_sim::{Config, Schedule, Seed, Sim, guard, process};
+use stormglass_sim::{Config, Schedule, Seed, Sim, guard, mutant, process};
 
 pub use self::catalog::{Catalog, StoryLoader};
 use self::ending::EndedRun;
-pub(crate) use self::mode::{ExecutionMode, ForkMode, RunAttempt};
+use self::mode::{Mode, Need, RunAttempt};
+pub use self::observed::{DebugRequest, ObservedRun};
 pub use self::request::RunRequest;
-use crate::outcome::{RunResult, StoryKind};
+use crate::outcome::{RunResult, StoryKind, Suspicions, Verdict};
 use crate::story::Story;
 use crate::story::context::{RunContext, RunSetup, SeedAndSchedule};
 use crate::story::stage::Stage;
@@ -44,83 +43,89 @@ use crate::story::stage::Stage;
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
 
-const MAX_ENDLESS_LOOPS: usize = 8;
+/// How long code may run without blocking or yielding.
+pub(crate) const STEP: Duration = Duration::from_secs(20);
 
 /// The stack size of the thread on which a world runs, in bytes.
 pub(crate) const STACK: usize = 8 << 20;
 
-/// The outcome of a run, and its trace if the request asked for one.
-pub(crate) struct CompletedRun {
-    pub(crate) attempt: RunAttempt,
-    pub(crate) trace: Option<Vec<u8>>,
-    endless_loop: Option<process::EndlessLoop>,
+/// An attempt, and the contents of the files that its request asks for.
+struct CompletedRun {
+    attempt: RunAttempt,
+    trace: Option<Vec<u8>>,
+    history: Option<String>,
 }
 
-impl CompletedRun {
-    /// Returns the `earlier` endless loops plus the one that has ended this run, or `None` if the result is final. An
-    /// executable that spins stops virtual time, so the run is repeated with time passing in these loops.
-    pub(crate) fn retry_with(&self, earlier: &[process::EndlessLoop]) -> Option<Vec<process::EndlessLoop>> {
-        let new = self.endless_loop?;
-        (earlier.len() < MAX_ENDLESS_LOOPS).then(|| [earlier, &[new]].concat())
+/// Makes an attempt in this process, and writes its files. It gets a new thread, so that thread-local variables of the
+/// code under test do not survive into the next seed.
+pub(crate) fn attempt(story: &Story, request: &RunRequest, mode: Mode) -> RunAttempt {
+    match request.reached {
+        Some(_) => mutant::record(),
+        None => mutant::select(request.mutant),
     }
+    let ran = outputs::write(request, |witness| {
+        let run = || {
+            on_fresh_thread(story, request, mode, |seed, config| {
+                Sim::with(seed, Config { witness, ..config })
+            })
+        };
+        // `without_capture` uses up one of std's thread ids, from which programs derive random numbers. So in a fork every
+        // run calls it, or tracing would change the run.
+        if request.trace.is_some() || guard::is_fork() { guard::without_capture(run) } else { run() }
+    });
+    ran.map_or_else(|violation| request.lost(Verdict::Broken, violation).into(), |ran| ran.attempt)
 }
 
-/// Runs a request on a new thread, so that thread-local variables of the code under test do not survive into the
-/// next seed. `listener` receives every decision.
-pub(crate) fn on_fresh_thread(
+/// Makes an attempt in this process, after `prepare` has seen the simulator.
+pub(crate) fn prepared(
     story: &Story,
     request: &RunRequest,
-    mode: ExecutionMode,
-    listener: Option<DecisionListener>,
-) -> CompletedRun {
-    let (story, request) = (story.clone(), request.clone());
-    let is_traced = request.trace.is_some();
-    let seed = start::boot_seed(&story, &request);
-    let run = move || {
-        guard::on_fresh_thread(seed, STACK, move || {
-            perform(&story, &request, &mode, |config| {
-                Sim::with(Seed(seed), Config { witness: listener, ..config })
-            })
-        })
+    prepare: impl FnOnce(&mut Sim) + Send,
+) -> RunAttempt {
+    let new_sim = |seed, config| {
+        let mut sim = Sim::with(seed, config);
+        prepare(&mut sim);
+        sim
     };
-    // `without_capture` uses up one of std's thread ids, from which programs derive random numbers. So in a fork every
-    // run calls it, or tracing would change the run.
-    if is_traced || guard::is_fork() { guard::without_capture(run) } else { run() }
+    on_fresh_thread(story, request, Mode::Here, new_sim).attempt
+}
+
+/// Makes a single attempt in this process, without a rehearsal. `witness` receives every decision.
+pub(crate) fn once(story: &Story, request: &RunRequest, witness: Option<DecisionListener>) -> RunResult {
+    let new_sim = |seed, config| Sim::with(seed, Config { witness, ..config });
+    on_fresh_thread(story, &request.with_any_controls(), Mode::Here, new_sim).attempt.result
 }
 
 /// Makes the run that an exhaustive search has planned. Also returns that plan, extended by the choices it has met.
 pub(crate) fn explore_once(story: &Story, request: &RunRequest, run: Run) -> (RunResult, Run) {
-    let (story, request) = (story.clone(), request.clone());
     guard::on_fresh_thread(request.seed, STACK, move || {
         let (strategy, followed) = run.follow();
-        let ran = perform(&story, &request, &ExecutionMode::Tasks, |config| {
-            Sim::scheduled(Seed(request.seed), config, strategy)
-        });
-        (ran.attempt.outcome, followed.run())
+        let new_sim = |config| Sim::scheduled(Seed(request.seed), config, strategy);
+        (perform(story, &request.with_any_controls(), Mode::Here, new_sim).attempt.result, followed.run())
     })
 }
 
-/// Runs one seed on the calling thread, on behalf of the `check` function.
-pub(crate) fn for_check(story: &Story, seed: Seed, mode: &ExecutionMode) -> RunAttempt {
-    let request = RunRequest {
-        captures_stacks: true,
-        runs_in_test: true,
-        max_events: Some(u64::MAX),
-        ..RunRequest::new(story.name(), seed.0, None)
-    };
-    let mut last = None;
-    let outcome = passes::settle_restarts(&request, &mut |request| {
-        let attempt = perform(story, request, mode, |config| Sim::with(seed, config)).attempt;
-        last.insert(attempt).outcome.clone()
-    });
-    RunAttempt { outcome, ..last.expect("a seed runs at least once") }
+/// Makes an attempt on the calling thread, on behalf of the function `check`.
+pub(crate) fn on_this_thread(story: &Story, request: &RunRequest, mode: Mode) -> RunAttempt {
+    perform(story, request, mode, |config| Sim::with(Seed(request.seed), config)).attempt
+}
+
+fn on_fresh_thread(
+    story: &Story,
+    request: &RunRequest,
+    mode: Mode,
+    new_sim: impl FnOnce(Seed, Config) -> Sim + Send,
+) -> CompletedRun {
+    let seed = start::boot_seed(story, request);
+    guard::on_fresh_thread(seed, STACK, || {
+        perform(story, request, mode, |config| new_sim(Seed(seed), config))
+    })
 }
 
 /// Configures the simulator for a run. `new_sim` creates it, so that callers can add hooks of their own.
 fn create_world(
     story: &Story,
     request: &RunRequest,
-    mode: &ExecutionMode,
     schedule: Schedule,
     new_sim: impl FnOnce(Config) -> Sim,
 ) -> Sim {
@@ -132,7 +137,7 @@ fn create_world(
         ends_at: request.until_ns.map(Duration::from_nanos),
         // `Asynchronous` is the exhaustive search, which covers orders of events but not random decisions.
         buggify: request.schedule != Schedule::Asynchronous,
-        max_events: Some(mode.max_events().or(request.max_events).unwrap_or(MAX_EVENTS)),
+        max_events: Some(request.max_events.unwrap_or(MAX_EVENTS)),
         epoch: story.start_of_clocks(),
         ..Config::default()
     };
@@ -159,7 +164,7 @@ fn create_world(
     for endless in &request.loops {
         sim.pause_in(*endless);
     }
-    sim.output(Output::Labelled);
+    sim.output(if request.is_silent { Output::Hidden } else { Output::Labelled });
     if let Some(folder) = &request.cores {
         process::write_cores_to(folder);
     }
@@ -178,10 +183,11 @@ fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
         options: request.rules.clone(),
         story: story.rules.clone(),
         has_front_end: story.profile() != StoryKind::Linked,
-        pass: request.pass.plan(),
+        rehearsal: request.rehearsal.clone(),
         live_restarts: request.live_restarts,
-        role_counts: request.role_counts.clone().unwrap_or_default(),
-        wants_history: request.traces_history,
+        controls: request.controls.clone().unwrap_or_default(),
+        lacks_controls: request.controls.is_none(),
+        wants_history: request.history.is_some(),
     })
 }
 
@@ -189,7 +195,7 @@ fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
 fn perform(
     story: &Story,
     request: &RunRequest,
-    mode: &ExecutionMode,
+    mode: Mode,
     new_sim: impl FnOnce(Config) -> Sim,
 ) -> CompletedRun {
     // Keep nodes from changing the host's files.
@@ -198,7 +204,7 @@ fn perform(
     let shared = SeedAndSchedule::shared(story, request);
     let boot = shared.unwrap_or(SeedAndSchedule::of(story, request));
     let context = new_context(story, request);
-    let mut sim = create_world(story, request, mode, boot.schedule, new_sim);
+    let mut sim = create_world(story, request, boot.schedule, new_sim);
     let mut kept_stage = None;
     let world = mode.run(&mut sim, |world| {
         let stage = kept_stage.insert(Stage::new(world, request.bug.clone(), context.clone()));
@@ -208,7 +214,18 @@ fn perform(
         stage.context().record_programs();
     }
     let shared_seed = shared.map(|start| start.seed);
-    EndedRun { story, request, context: &context, shared_seed, world }.conclude(sim, mode)
+    let endless_loop = sim.executables().endless_loop;
+    let mut ran = EndedRun { story, request, context: &context, shared_seed, world }.conclude(sim);
+    let RunAttempt { result, need, .. } = &mut ran.attempt;
+    let of_story = result.examination.suspicions.lacks_controls.then_some(Need::Controls);
+    *need = of_story.or(mode.take_need(result)).or(endless_loop.map(Need::TimeIn));
+    // Most runs pass, and their facts for excuses would only be parsed and dropped.
+    let suspicions = &mut result.examination.suspicions;
+    if !suspicions.raise_doubts(result.verdict) {
+        *suspicions =
+            Suspicions { warnings: std::mem::take(&mut suspicions.warnings), ..Suspicions::default() };
+    }
+    ran
 }
 
 pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> String {

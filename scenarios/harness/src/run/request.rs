@@ -11,10 +11,11 @@ use stormglass_sim::{Schedule, process};
 use crate::faults::state::LiveRestarts;
 use crate::faults::{AppliedFault, Script};
 use crate::outcome::{
-    PinnedSettings, RoleCounts, RunOptions, RunOrigin, RunPass, RunResult, Verdict, Violation, is_default,
+    Controls, PinnedSettings, RehearsalPlan, RunOptions, RunOrigin, RunResult, Verdict, Violation, is_default,
 };
 use crate::support::inputs::hash_text;
 use crate::support::{FaultName, RandomStream, planned_fault_stream};
+use crate::weather::conditions::Condition;
 
 /// One run that a worker is to do. Fields with `serde(skip)` are not sent; the receiver sets them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -22,6 +23,9 @@ use crate::support::{FaultName, RandomStream, planned_fault_stream};
 pub struct RunRequest {
     pub story: String,
     pub seed: u64,
+    /// The further seeds of a *batch*, each with its schedule. A worker runs them while they pass, and sends their sum.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub batch: Vec<(u64, Schedule)>,
     /// If the request repeats a finding, whether that finding is the run of a seed, or was shrunk or altered.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inherited: RunOrigin,
@@ -45,15 +49,12 @@ pub struct RunRequest {
     /// Whether the trace has the bytes of all packets.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub traces_packets: bool,
-    /// Whether the result lists its faults for a report, as that of a story file always does.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub lists_faults: bool,
     /// A value to search for in messages and files. The trace shows where it occurs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
-    /// Whether the last line of the trace has the file for `--history`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub traces_history: bool,
+    /// The file for the history that the run checks, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<PathBuf>,
     /// The file for the run's decisions: JSON lines, each written when the decision is made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decisions: Option<PathBuf>,
@@ -76,13 +77,10 @@ pub struct RunRequest {
     /// it reached. If this is set, no mutant is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reached: Option<PathBuf>,
-    /// Whether a run that turns out to need a thread per task ends with `NeedsThreads` instead of being retried.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_first_attempt: bool,
     /// Whether the run may continue from a snapshot, which saves time if similar requests follow.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_branch: bool,
-    /// The CPU time, in seconds, after which a run with a mutant counts as hanging.
+    /// The CPU time, in seconds, after which a run of a mutation test counts as hanging. Such a run gets a fork.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_limit: Option<u64>,
     /// The settings from which the front end makes the story, for `stormglass exec`.
@@ -91,23 +89,26 @@ pub struct RunRequest {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
-    /// The kind of execution. With the default, a worker makes all that the seed needs: see `run/passes/mod.rs`.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub pass: RunPass,
+    /// Whether what the nodes print is discarded, as in a rehearsal that the user has not asked for.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_silent: bool,
+    /// The rehearsal that takes the place of the storm.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal: Option<RehearsalPlan>,
     /// When the simulated operator restarts a server that still runs after a disk error.
     #[serde(default, skip_serializing_if = "is_default")]
     pub live_restarts: LiveRestarts,
-    /// How many servers and clients work in the rehearsal. If this is needed but not set, the worker rehearses first.
+    /// What the rehearsals have shown. If a cluster test lacks this, the runner rehearses first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub role_counts: Option<RoleCounts>,
+    pub controls: Option<Controls>,
     /// The run's maximum CPU time, set by the worker.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Duration>,
     /// The memory limit for each node, set by the worker.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<u64>,
     /// The endless loops that earlier attempts at this run have found.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub loops: Vec<process::EndlessLoop>,
     /// Whether this run must capture stack traces, because it will not be repeated if it fails.
     #[serde(skip)]
@@ -131,23 +132,63 @@ impl RunRequest {
         Self {
             schedule: run.schedule,
             rules: run.rules.clone(),
-            role_counts: run.known_role_counts(),
+            controls: run.known_controls(),
             ..Self::new(&run.story, run.seed, run.bug.as_deref())
         }
     }
 
     /// Returns the request for the rehearsal of this run, which has no faults.
     pub(crate) fn into_rehearsal(self) -> Self {
-        Self { pass: RunPass::Rehearsal, ..self }
+        Self { rehearsal: Some(RehearsalPlan::default()), ..self }
     }
 
-    /// Returns the request for the seed with its faults alone, without a comparison with the rehearsal.
-    pub(crate) fn into_first_pass(self) -> Self {
-        Self { pass: RunPass::First, ..self }
+    /// Returns the request for a control of this run: its story and limits, without its faults, settings and outputs.
+    pub(crate) fn rehearsed(&self, seed: u64, plan: RehearsalPlan) -> Self {
+        let Self { mutant, cpu_limit, timeout, memory, .. } = *self;
+        let rules = RunOptions { known: self.rules.known.clone(), ..RunOptions::default() };
+        let (rehearsal, command, is_silent) = (Some(plan), self.command.clone(), true);
+        let plain = Self::new(&self.story, seed, self.bug.as_deref());
+        Self { rehearsal, command, is_silent, rules, mutant, cpu_limit, timeout, memory, ..plain }
     }
 
-    pub(crate) fn is_rehearsal(&self) -> bool {
-        self.pass.plan().rehearsal.is_some()
+    /// Returns the request for a run that cannot wait for controls. If it has none, everything about them is unknown.
+    pub(crate) fn with_any_controls(&self) -> Self {
+        Self { controls: Some(self.controls.clone().unwrap_or_default()), ..self.clone() }
+    }
+
+    /// Takes the further seeds of a batch, as requests of their own. Their tags continue this one's.
+    pub(crate) fn split_batch(&mut self) -> Vec<Self> {
+        let seeds = std::mem::take(&mut self.batch).into_iter().zip(self.tag + 1..);
+        seeds.map(|((seed, schedule), tag)| Self { seed, schedule, tag, ..self.clone() }).collect()
+    }
+
+    /// Drops the first `count` seeds of a batch, which must have more.
+    pub(crate) fn skip_seeds(&mut self, count: usize) {
+        if let Some(next) = self.batch.drain(..count).next_back() {
+            (self.seed, self.schedule) = next;
+            self.tag += count;
+        }
+    }
+
+    /// Returns the paths of the files that each execution writes again.
+    pub(crate) fn files(&self) -> impl Iterator<Item = &PathBuf> {
+        [&self.trace, &self.decisions, &self.history].into_iter().flatten()
+    }
+
+    pub(crate) fn without_files(&self) -> Self {
+        Self { trace: None, decisions: None, history: None, cores: None, ..self.clone() }
+    }
+
+    /// Gives the run this condition, whatever its seed would draw.
+    pub(crate) fn keep(&mut self, condition: Condition) {
+        self.rules.settings.kept.insert(condition.dimension().setting(), condition.name().into());
+    }
+
+    /// Explains to a user who reads the logs why they begin again.
+    pub(crate) fn announce(&self, text: &str) {
+        if self.shows_logs {
+            eprintln!("stormglass: {text}");
+        }
     }
 
     pub(crate) fn under(self, schedule: Schedule) -> Self {

@@ -43,10 +43,10 @@ impl SeedAndSchedule {
 }
 
 /// Predicts whether the run will draw the condition that faults begin while its cluster forms. Its start is then its own.
-fn may_have_early_faults(request: &RunRequest) -> bool {
-    let RunRequest { seed, rules, overrides, pass, .. } = request;
+pub(crate) fn may_have_early_faults(request: &RunRequest) -> bool {
+    let RunRequest { seed, rules, overrides, rehearsal, .. } = request;
     // A rehearsal has no faults, but may repeat the setup.
-    if let Some(rehearsal) = pass.plan().rehearsal {
+    if let Some(rehearsal) = rehearsal {
         return rehearsal.repeats_setup;
     }
     // A run that is similar to a finding has another seed, and gets the condition from an override.

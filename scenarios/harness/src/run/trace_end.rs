@@ -1,13 +1,17 @@
-//! Appends to a trace what is only known after the final checks: the history, and its *dispute*, which consists of the
-//! operations that contradict each other and the value that they disagree about.
+//! Appends to a trace what is only known at the end: the records of the faults, and the history's *dispute*, which
+//! consists of the operations that contradict each other and the value that they disagree about.
+
+use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::json;
 use stormglass_checker::export::Export;
 
 use super::RunRequest;
+use crate::faults::log::FaultRecord;
 use crate::history::dispute::Dispute;
 use crate::outcome::{RunResult, Violation};
+use crate::support::nanos;
 use crate::workloads::checking::HistoryNote;
 
 /// The line of a trace that lists the operations that contradict each other.
@@ -21,13 +25,21 @@ struct OrderLine {
     dispute: Dispute,
 }
 
-/// Sets the outcome's disputed value, and appends the dispute and the history to the trace, if there is one.
-pub(super) fn finish(
+/// Appends one line for each fault. `now` is the end of the run.
+pub(super) fn add_faults(trace: Option<&mut Vec<u8>>, faults: &[FaultRecord], now: Duration) {
+    let Some(trace) = trace else { return };
+    for (id, fault) in (1..).zip(faults) {
+        let line = json!({"at": nanos(now), "node": "world", "event": "fault", "cause": 0, "fault": fault.traced(id)});
+        trace.extend(format!("{line}\n").bytes());
+    }
+}
+
+/// Sets the outcome's disputed value, and appends the dispute to the trace, if there is one.
+pub(super) fn add_dispute(
     request: &RunRequest,
     outcome: &mut RunResult,
     trace: Option<&mut Vec<u8>>,
     dispute: Option<Dispute>,
-    history: Option<String>,
 ) {
     let dispute = if outcome.failures.is_empty() { None } else { dispute };
     outcome.disputed_value = dispute.as_ref().and_then(Dispute::searchable_value);
@@ -40,9 +52,6 @@ pub(super) fn finish(
         // Whether this run has searched its messages and files for the disputed value.
         dispute.is_searched = request.follows.is_some() && request.follows == outcome.disputed_value;
         append(json!(OrderLine { at: outcome.at_ns, node: "world", event: "order", cause: 0, dispute }));
-    }
-    if let Some(history) = history {
-        append(json!({"history": history}));
     }
 }
 

@@ -22,7 +22,7 @@ use stormglass_sim::{Config, Schedule, guard};
 
 use self::rules::StoryRules;
 use self::stage::Stage;
-use self::starts::SharedStarts;
+use self::starts::{SetupFaults, SharedStarts};
 use crate::outcome::StoryKind;
 
 type StoryFn = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
@@ -58,8 +58,7 @@ pub struct Story {
     pub(crate) timeout: Option<Duration>,
     /// Which seeds share a boot snapshot, if the story's runs can continue from one.
     pub(crate) starts: Option<SharedStarts>,
-    /// Whether runs must first learn from a rehearsal how many servers answer clients.
-    pub(crate) needs_role_counts: bool,
+    pub(crate) setup_faults: SetupFaults,
     /// Whether a seed may inject faults while the servers boot, and then cannot use a boot snapshot.
     pub(crate) allows_early_faults: bool,
     kind: StoryKind,
@@ -71,7 +70,7 @@ pub struct Story {
 
 /// When a story's tasks get threads of their own in a forked process, so that they may block and call tokio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ThreadPolicy {
+enum ThreadPolicy {
     /// Only after an attempt without threads has failed because a task needed one.
     AsNeeded,
     /// Only after a forked trial run without threads has done something that would behave differently with threads.
@@ -119,7 +118,7 @@ impl Story {
             threads: ThreadPolicy::AsNeeded,
             timeout: None,
             starts: None,
-            needs_role_counts: false,
+            setup_faults: SetupFaults::Never,
             allows_early_faults: false,
             kind: StoryKind::Linked,
             rules: StoryRules::default(),
@@ -185,8 +184,8 @@ impl Story {
     }
 
     #[doc(hidden)]
-    pub fn needs_role_counts(self, needs_role_counts: bool) -> Story {
-        Story { needs_role_counts, ..self }
+    pub fn setup_faults(self, setup_faults: SetupFaults) -> Story {
+        Story { setup_faults, ..self }
     }
 
     #[doc(hidden)]
@@ -194,9 +193,12 @@ impl Story {
         Story { allows_early_faults, ..self }
     }
 
-    pub(crate) fn with_threads(self, threads: ThreadPolicy) -> Story {
+    /// Makes this the story of a `#[story]` test.
+    pub(crate) fn of_test(self, is_native: bool) -> Story {
         // Threads need the interception of libc, which only `COVERED` platforms have.
-        Story { threads: if guard::COVERED { threads } else { ThreadPolicy::Never }, ..self }
+        let threads =
+            if guard::COVERED && !is_native { ThreadPolicy::AfterTrial } else { ThreadPolicy::Never };
+        Story { threads, ..self }
     }
 
     /// Declares that the story measures time from its first step. It then runs only under fair schedules. A story with
@@ -273,8 +275,13 @@ impl Story {
         if self.requires_fair_schedule && !is_fair(requested) { Schedule::default() } else { requested }
     }
 
-    pub(crate) fn threads(&self) -> ThreadPolicy {
-        self.threads
+    pub(crate) fn may_have_threads(&self) -> bool {
+        self.threads != ThreadPolicy::Never
+    }
+
+    /// Returns whether this is a test whose runs begin in a fork, since its tasks may need threads.
+    pub(crate) fn has_trials(&self) -> bool {
+        self.threads == ThreadPolicy::AfterTrial
     }
 
     pub(crate) fn start_of_clocks(&self) -> Duration {

@@ -10,6 +10,15 @@ pub struct SharedStarts {
     pub interleaved: u64,
 }
 
+/// In which seeds faults are to strike the setup of a story. That needs a control of its own.
+#[derive(Clone, Copy)]
+#[doc(hidden)]
+pub enum SetupFaults {
+    Never,
+    InSomeSeeds,
+    Always,
+}
+
 impl SharedStarts {
     /// Returns the size of a block of consecutive seeds. Each block has its own snapshots.
     pub(crate) fn block(self) -> u64 {

@@ -13,8 +13,8 @@ pub(super) fn is_replay() -> bool {
 /// The seeds of one [`check`](crate::check).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Seeds {
-    from: u64,
-    count: u64,
+    pub(super) from: u64,
+    pub(super) count: u64,
 }
 
 impl Seeds {

@@ -145,6 +145,9 @@ fn prepare_trials() {
     crate::linux::interpose::trap::is_available();
     notes::given();
     executable::variables();
+    // The first query of the CPU's features runs `cpuid`, which is slow in a virtual machine. Std keeps the answer.
+    #[cfg(target_arch = "x86_64")]
+    std::hint::black_box(std::arch::is_x86_feature_detected!("avx2"));
 }
 
 /// Returns the total CPU time of this process's children, including forks, that have exited.

@@ -5,8 +5,8 @@ use std::rc::Rc;
 use futures::FutureExt;
 use futures::future::join_all;
 use stormglass_harness::Weather;
-use stormglass_harness::internal::SeedCondition;
 use stormglass_harness::internal::cluster::Server;
+use stormglass_harness::internal::{SeedCondition, SetupFaults};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::timeout;
 
@@ -30,15 +30,28 @@ pub(super) fn allows_early_faults(setup: &Setup) -> bool {
     !setup.conditions.contains(&SeedCondition::FormedCluster) && obstacle_to_early_faults(setup).is_none()
 }
 
+pub(super) fn setup_faults(setup: &Setup) -> SetupFaults {
+    if !allows_early_faults(setup) || !has_setup(setup) {
+        SetupFaults::Never
+    } else if setup.conditions.contains(&SeedCondition::FormingCluster) {
+        SetupFaults::Always
+    } else {
+        SetupFaults::InSomeSeeds
+    }
+}
+
+fn has_setup(setup: &Setup) -> bool {
+    setup.clients.iter().any(|client| client.phase == Phase::Setup)
+}
+
 fn obstacle_to_early_faults(setup: &Setup) -> Option<&'static str> {
-    let has_setup = setup.clients.iter().any(|client| client.phase == Phase::Setup);
     if !setup.storm.may_begin_early {
         Some("`after` says when the faults begin")
     } else if !setup.application.is_empty() {
         Some("the story tests an `application`")
     } else if setup.nodes.iter().chain(&setup.clients).any(|member| member.announces != Announces::No) {
         Some("a program announces the end of the setup")
-    } else if !has_setup && !can_repeat_first_start(setup) {
+    } else if !has_setup(setup) && !can_repeat_first_start(setup) {
         Some("there is no setup client, and a node has `setup` or an image, or none has `ready`")
     } else {
         None
@@ -71,7 +84,9 @@ impl Run {
             self.settle_disks(nodes);
         }
         for table in self.clients_of(Phase::Setup).chunk_by(|one, next| one.host.group == next.host.group) {
-            if let Some(early) = &early {
+            if let Some(early) =
+                early.as_ref().filter(|_| self.stage.context().conditions.may_disturb_setup())
+            {
                 self.set_up_despite_faults(table, nodes, servers, early).await;
                 continue;
             }
@@ -143,12 +158,12 @@ impl Run {
             }
             return;
         }
-        context.evidence.note_disturbed_setup();
         let first_output = self.take_output(table);
         if self.attempt_setup(table, nodes).await {
             return;
         }
         if !has_succeeded {
+            context.evidence.note_failed_setup();
             self.stage.inconclusive("faults have interrupted a setup that cannot be repeated").await;
         }
         self.outputs.borrow_mut().insert(&table[0].host.group, first_output);

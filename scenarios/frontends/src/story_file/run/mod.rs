@@ -128,7 +128,7 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
     let story = Story::new("file", claim, run)
         .named(&setup.name)
         .with_profile(StoryKind::StoryFile)
-        .needs_role_counts(most_nodes > 1 && setup.clients.iter().any(|client| client.adapter.is_some()))
+        .setup_faults(forming::setup_faults(setup))
         .allows_early_faults(forming::allows_early_faults(setup))
         .limit(limit)
         .timeout(setup.timeout);

@@ -1,6 +1,9 @@
 //! Properties of verdicts over a matrix of broken and correct stores: no rule against false alarms erases evidence.
 
+use serde_json::Value;
+
 use super::setups::Bench;
+use crate::known::suggested_lines;
 use crate::shell::{Finished, has};
 
 const CRASH: &str = "sequence = [{ at = '1s', kind = 'crashes', nodes = ['db'], for = '200ms' }]";
@@ -43,6 +46,11 @@ const BROKEN_BY_CRASH: [Cell; 7] = [
 
 impl Cell {
     fn fuzz(self, bench: &Bench, environment: &str, seeds: u32) -> Finished {
+        self.write(bench, environment);
+        bench.0.call(&format!("fuzz s.toml --from 1 --seeds {seeds} --jobs 1 --fail-fast"))
+    }
+
+    fn write(self, bench: &Bench, environment: &str) {
         let Cell { sabotage, faults, node } = self;
         let story = format!(
             "[[node]]\nname = 'db'\nready = 'listening'\nrun = ['./store', 'serve']\n\
@@ -53,7 +61,6 @@ impl Cell {
         // Faults strike during the setup only if they may begin at once.
         let story = if faults == EARLY_CRASHES { story.replace("after = '1s'", "") } else { story };
         bench.0.write("s.toml", story);
-        bench.0.call(&format!("fuzz s.toml --from 1 --seeds {seeds} --jobs 1 --fail-fast"))
     }
 }
 
@@ -78,6 +85,41 @@ pub(super) fn worse_never_passes() {
     cell("forgets-late", CRASH).fuzz(&bench, "", 4).code(1).stdout("not linearizable");
     for faults in [CRASH, EARLY_CRASHES] {
         cell("none", faults).fuzz(&bench, "", 4).code(0);
+    }
+}
+
+/// Calls a line that every store prints an error, and lists that as known.
+pub(super) fn an_unrelated_known_failure_changes_no_other_result() {
+    const NOISE: &str = "[[invariant]]\nname = 'it is quiet'\nline = 'listening'\nnever = true";
+    let Some(bench) = Bench::new() else { return };
+    let add_noise = || {
+        let story = std::fs::read_to_string(bench.0.path().join("s.toml")).unwrap();
+        bench.0.write("s.toml", format!("{story}\n{NOISE}"));
+    };
+    cell("none", CRASH).write(&bench, "");
+    add_noise();
+    bench.0.write("known", suggested_lines(&bench.0.call("fuzz s.toml --from 1 --seeds 1 -v")));
+    // Returns the exit code, the other failures with their rates, and the excuses.
+    let result = |options: &str| {
+        let ran =
+            bench.0.call(&format!("fuzz s.toml --from 1 --seeds 2 --jobs 1 --json result.json {options}"));
+        let json: Value =
+            serde_json::from_slice(&std::fs::read(bench.0.path().join("result.json")).unwrap()).unwrap();
+        let story = &json["stories"][0];
+        let failures = story["failures"].as_object().unwrap().iter();
+        let others = failures.filter(|(key, _)| story["known"].get(key).is_none());
+        let others =
+            Vec::from_iter(others.map(|(key, group)| (key.clone(), group["count"].as_u64().unwrap())));
+        (ran.code, others, story["tested"]["notes"].clone())
+    };
+    let symptoms = ["heals", "refuses", "hangs", "forgets", "aborts", "segfaults"];
+    let of_disks = symptoms.map(|symptom| cell(format!("{symptom}-after-disk-error").leak(), FAILED_SYNC));
+    let correct = [CRASH, EARLY_CRASHES, FULL_DISK, FAILED_SYNC].map(|faults| cell("none", faults));
+    for cell in BROKEN_BY_CRASH.into_iter().chain(of_disks).chain(correct) {
+        cell.write(&bench, "");
+        let alone = result("");
+        add_noise();
+        assert_eq!(result("--known known"), alone, "{} under {}", cell.sabotage, cell.faults);
     }
 }
 

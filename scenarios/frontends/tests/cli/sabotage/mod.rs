@@ -32,6 +32,10 @@ pub(crate) const TESTS: &[Test] = &[
         "sabotage::a_store_that_a_disk_error_breaks_never_passes_silently",
         evidence::a_store_that_a_disk_error_breaks_never_passes_silently,
     ),
+    (
+        "sabotage::an_unrelated_known_failure_changes_no_other_result",
+        evidence::an_unrelated_known_failure_changes_no_other_result,
+    ),
     ("sabotage::the_operator_looks_before_acting", evidence::the_operator_looks_before_acting),
     ("sabotage::disk_errors_reach_recoveries", evidence::disk_errors_reach_recoveries),
     ("sabotage::a_slow_second_leader_is_found", evidence::a_slow_second_leader_is_found),

@@ -8,6 +8,9 @@ use crate::campaign::{Pool, RunRequest};
 use crate::outcome::RunResult;
 use crate::support::{CommandError, from_bytes};
 
+/// The CPU time after which a run of the unchanged program counts as hanging.
+const CPU_SECONDS: u64 = 60;
+
 /// A run without a mutant.
 #[derive(Clone, Debug)]
 pub(crate) struct SurveyRun {
@@ -35,8 +38,11 @@ pub(crate) fn survey(
     let file = |tag: usize| folder.path().join(tag.to_string());
     let mut runs = vec![None; requests.len()];
     let mut first_error = None;
-    let requests =
-        (0..).zip(requests).map(|(tag, request)| RunRequest { reached: Some(file(tag)), ..request });
+    let requests = (0..).zip(requests).map(|(tag, request)| RunRequest {
+        reached: Some(file(tag)),
+        cpu_limit: Some(CPU_SECONDS),
+        ..request
+    });
     pool.run_until(requests, &mut |request, outcome| {
         on_run();
         match read_run(request, outcome, &file(request.tag)) {

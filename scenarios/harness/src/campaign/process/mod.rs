@@ -15,9 +15,10 @@ use std::time::Duration;
 use stormglass_sim::guard;
 
 use self::clock::WorkerClock;
+use super::StoryTally;
 use super::exit_status::{self, ExitCause, HangLimit};
 use super::limits::Limits;
-use super::protocol::{self, COSTS, HUNG, HUNG_IN, MARK, READY, RUN_BEGINS, TIMEOUT};
+use super::protocol::{self, COSTS, HUNG, HUNG_IN, MARK, PASSED, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::RunResult;
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
@@ -95,6 +96,8 @@ pub(super) struct WorkerProcess {
     cpu_seconds: Rc<Cell<f64>>,
     /// The CPU time that executables have used in this worker's runs.
     pub(super) costs: CpuCosts,
+    /// The sum of the passes in the batch whose answer comes next.
+    pub(super) passed: Option<StoryTally>,
     /// The worker's current folder, on platforms without the guard.
     _scratch: Option<tempfile::TempDir>,
 }
@@ -149,6 +152,7 @@ impl WorkerProcess {
             begun: 0,
             cpu_seconds,
             costs: CpuCosts::default(),
+            passed: None,
         })
     }
 
@@ -225,6 +229,8 @@ impl WorkerProcess {
             self.timeout = Duration::from_millis(millis);
         } else if let Some(costs) = message.strip_prefix(COSTS) {
             self.costs.add(&serde_json::from_str(costs)?);
+        } else if let Some(tally) = message.strip_prefix(PASSED) {
+            self.passed = Some(serde_json::from_str(tally)?);
         } else if let Some(step) = message.strip_prefix(HUNG_IN) {
             self.hung_in = Some(step.to_owned());
         } else if let Some(index) = message.strip_prefix(HUNG) {

@@ -9,6 +9,7 @@ use crate::outcome::{Verdict, Violation};
 fn witness(events: Vec<WorkerEvent>) -> String {
     let child = Command::new("sh").args(["-c", "exit 3"]).spawn().unwrap();
     let mut worker = WorkerProcess {
+        passed: None,
         _scratch: None,
         costs: Default::default(),
         child,

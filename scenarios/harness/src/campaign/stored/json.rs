@@ -11,7 +11,7 @@ use stormglass_sim::Schedule;
 
 use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::outcome::{
-    Clue, EventCounts, Examination, Failure, FailureSignature, MissingEvidence, PhaseCosts, RoleCounts,
+    Clue, Controls, EventCounts, Examination, Failure, FailureSignature, MissingEvidence, PhaseCosts,
     RunOptions, RunOrigin, RunResult, StoryKind, Tested, Verdict, Violation, hex, is_default,
 };
 
@@ -54,7 +54,9 @@ struct ResultJson {
     #[serde(default, skip_serializing_if = "is_default")]
     costs: PhaseCosts,
     #[serde(default, skip_serializing_if = "is_default")]
-    role_counts: RoleCounts,
+    controls: Controls,
+    #[serde(default, skip_serializing_if = "is_default")]
+    had_threads: bool,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     seen: EventCounts,
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
@@ -158,7 +160,8 @@ impl Serialize for RunResult {
             digest: run.digest,
             events: run.events,
             costs: run.costs,
-            role_counts: run.role_counts,
+            controls: run.controls,
+            had_threads: run.had_threads,
             seen: run.seen,
             tested: run.tested,
             faults: run.faults,
@@ -206,7 +209,8 @@ impl<'de> Deserialize<'de> for RunResult {
             digest: json.digest,
             events: json.events,
             costs: json.costs,
-            role_counts: json.role_counts,
+            controls: json.controls,
+            had_threads: json.had_threads,
             seen: json.seen,
             tested: json.tested,
             faults: json.faults,

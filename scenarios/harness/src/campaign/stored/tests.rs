@@ -59,6 +59,8 @@ fn a_finding_of_each_format_keeps_all_its_keys() {
         stored.as_object_mut().unwrap().remove("environment");
         // Format 6 lists a single failure although `identities` says the same.
         let run = stored["expected"].as_object_mut().unwrap();
+        // The controls replace these counts, and a replay rehearses to get them.
+        run.remove("role_counts");
         let only = |key| run.get(key)?.as_array().filter(|items| items.len() == 1)?.first();
         if only("failures")
             .is_some_and(|it| it.get("former").is_none() && it.get("identity") == only("identities"))

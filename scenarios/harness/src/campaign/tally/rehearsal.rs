@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::campaign::{KnownFailures, RunRequest, StoryTally};
 use crate::outcome::{RunResult, StoryKind, Verdict};
-use crate::run::passes::REHEARSAL_SEED;
+use crate::runner::REHEARSAL_SEED;
 use crate::story::Story;
 
 /// If the rehearsal gets stuck, the campaign still tries this many seeds, and gives up if none passes. The test may

@@ -2,9 +2,9 @@
 //! that a request can succeed; this shows an outage that affects only one *class* of requests, or only a share of them.
 //!
 //! ```text
-//! first pass:   each class again ── no error ──► done
-//!                     └─► samples, which `run/passes/mod.rs` compares with those of a rehearsal
-//! second pass:  samples until the deadline ── one is no worse ──► done
+//! at first:     each class again ── no error ──► done
+//!                     └─► samples, which the runner compares with those of a rehearsal
+//! repetition:   samples until the deadline ── one is no worse ──► done
 //!                     └─► a large sample decides
 //! ```
 //! The sparse requests of the [watch](super::watch) are one more class.
@@ -28,7 +28,7 @@ const LARGE_SAMPLE: u64 = 300;
 /// The size of a deciding sample of sparse requests, which takes minutes.
 const SPARSE_SAMPLE: u64 = 100;
 
-/// The first pause between two samples of a second pass. Each further one is four times as long.
+/// The first pause between two samples of a repetition. Each further one is four times as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(4);
 
 /// The percentage of errors that the data may explain in a user's model, as when a queue is often empty by chance.
@@ -49,14 +49,13 @@ impl Phases {
         if is_damaged {
             return Health::NoEvidence;
         }
-        let doubted = self.pass.awaited.iter().flat_map(|baseline| &baseline.load);
+        let doubted = self.setup.controls.baseline.iter().flat_map(|baseline| &baseline.load);
         for before in doubted.filter(|before| before.class != RequestClass::Sparse) {
             if self.await_fewer_errors(examiner, before, self.world.now()).await == Health::Broken {
                 return Health::Broken;
             }
         }
-        // A second pass looks again, since the first may have had no working client with which to see the errors.
-        if self.pass.lists_suspicions || self.pass.awaited.is_some() {
+        if self.setup.rehearsal.is_none() {
             let samples = examiner.samples_with_errors().await;
             self.evidence.suspicions().load.extend(samples);
         }

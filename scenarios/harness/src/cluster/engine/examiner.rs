@@ -70,26 +70,25 @@ impl Examiner<'_> {
 
     /// Probes until everything works again, and records what does not.
     pub async fn check_recovery(&self, strictness: Strictness, timeout: Duration) -> Health {
-        let (pass, evidence) = (&self.stage.context().setup.pass, &self.stage.context().evidence);
-        if let Some(awaited) = &pass.awaited {
-            self.availability.borrow_mut().baseline.extend(&awaited.measurements);
-        }
-        self.stage.world().note("the clients probe whether everything works again");
+        let (context, world) = (self.stage.context(), self.stage.world());
+        let (evidence, give_up_at) = (&context.evidence, world.now() + timeout);
+        world.note("the clients probe whether everything works again");
         self.probe(timeout).await;
+        // The first round has asked everyone briefly. The second waits for what works in the rehearsal.
+        if let Some(rehearsed) = &context.setup.controls.baseline
+            && self.availability.borrow_mut().adopt_if_better(rehearsed)
+        {
+            self.probe(give_up_at.saturating_sub(world.now())).await;
+        }
         let availability = self.availability.borrow();
         let health = strictness.report_outages(self.stage, availability.outages());
         // A rehearsal adds these results to its baseline, because some requests are only made after the final reads.
         if let Some(baseline) = &mut evidence.rehearsal().baseline {
             baseline.extend(&availability.measure_recovery());
         }
-        if pass.lists_suspicions && health != Health::Broken {
-            // A seed runs again if the rehearsal does better than this first pass. So list what only some could do.
-            let is_new = |found: &Measurement| availability.baseline.share_of(&found.capability).is_none();
-            let found = availability.shortfalls().into_iter().chain(availability.filled_roles());
-            let mut suspicions = evidence.suspicions();
-            suspicions.shortfalls.extend(found.filter(is_new));
-            suspicions.successes.extend(availability.successes_of_failing_operations());
-        }
+        let mut suspicions = evidence.suspicions();
+        suspicions.shortfalls.extend(availability.doubts());
+        suspicions.successes.extend(availability.successes_of_failing_operations());
         health
     }
 

@@ -4,8 +4,8 @@
 //! servers are ready ► clients and storm ► recovery ► final reads ► probes ► final checks ► actions again
 //! ```
 //!
-//! A front end starts the servers and clients, and hands them to [`Phases::run`]. Most files of this folder add one
-//! step to `Phases`. The storm of a *rehearsal* is replaced by a trial of each part of the test without faults.
+//! A front end starts the servers and clients, and hands them to [`Phases::run`]. `run_phases` has their order,
+//! and most files of this folder add one step. The storm of a *rehearsal* is replaced by a trial of each part of the test without faults.
 
 mod administration;
 mod answers;
@@ -55,14 +55,15 @@ pub use self::meter::OpMeter;
 pub use self::pacer::{Pace, RESTART};
 pub use self::participants::{ClusterFrontEnd, OpSource, Participants, PendingCall, Server, StartedClient};
 pub use self::peaks::SpikeLimits;
+use self::read_back::Ending;
+use self::recovery::NodeFailed;
 pub use self::strictness::{AdviceSyntax, Strictness};
 pub use super::invariant::{CompiledInvariant, InvariantError, InvariantMonitor};
 use crate::Stage;
 pub use crate::faults::actions::{Action, ActionEnd, MemberChange, MembershipHooks, PerformAction};
-use crate::outcome::PassPlan;
 pub use crate::outcome::{ErrorCounts, ErrorSource, Health, Operations, QuotedError, RehearsalStep};
 pub use crate::recovery::OpEnding;
-use crate::story::context::{FaultControl, RunEvidence};
+use crate::story::context::{FaultControl, RunEvidence, RunSetup};
 use crate::support::span;
 
 /// The default for [`PhasePlan::deadline`].
@@ -101,8 +102,8 @@ pub struct Phases {
     world: World,
     faults: Rc<FaultControl>,
     evidence: Rc<RunEvidence>,
-    /// What this execution of the seed waits for, or how it rehearses.
-    pass: PassPlan,
+    /// The controls of this execution, or how it rehearses.
+    setup: Rc<RunSetup>,
     plan: PhasePlan,
     /// The summary of the history, or `None` if the test records none.
     answers: Option<Rc<RefCell<ReplyTally>>>,
@@ -142,7 +143,7 @@ impl Phases {
             world: stage.world(),
             faults: stage.context().faults.clone(),
             evidence: stage.context().evidence.clone(),
-            pass: stage.context().setup.pass.clone(),
+            setup: stage.context().setup.clone(),
             plan,
             answers,
             meter,
@@ -154,45 +155,108 @@ impl Phases {
     }
 
     /// Runs all phases from the storm on. The servers are ready, and the clients have started.
-    ///
-    /// A test ends in one of three ways: with final reads or checks, with its storm if it has no clients, or with its
-    /// clients. The actions are then tried again.
     pub async fn run(self: &Rc<Self>, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         self.describe_cluster_to_injector(participants);
         self.meter.servers.replace(participants.server_nodes().collect());
         self.prepare_baseline(participants, front_end);
-        if front_end.has_final_phase() {
+        // This fails if a node has, which the evidence already says.
+        _ = self.run_phases(participants, front_end).await;
+        self.record_end(participants, front_end);
+    }
+
+    #[expect(clippy::too_many_lines, reason = "the order of all phases is to be read in one place")]
+    async fn run_phases(
+        self: &Rc<Self>,
+        participants: &Participants,
+        front_end: &dyn ClusterFrontEnd,
+    ) -> Result<(), NodeFailed> {
+        let (has_final_phase, has_final_checks) = (front_end.has_final_phase(), front_end.has_final_checks());
+
+        // The storm, and the end of ordinary work.
+        if has_final_phase {
             self.storm(participants, front_end).await;
             self.end_ordinary_operations(participants, front_end).await;
-            let Ok(has_read) = self.read_back(participants, front_end).await else {
-                return self.record_end(participants, front_end);
-            };
-            self.evidence.note_clients_finished();
-            // The history has its final reads, even if a final check ends the run.
-            self.set_history_complete(has_read && participants.driver.is_some());
-            self.evidence.suspicions().has_begun_final_checks = front_end.has_final_checks();
-            front_end.final_checks().await;
-            self.set_history_complete(has_read);
         } else if participants.clients.is_empty() {
             self.storm(participants, front_end).await;
             self.finish_actions(participants).await;
             self.recover_without_clients(participants).await;
-            self.converge(participants, async || Health::Healthy).await;
-            self.set_history_complete(true);
         } else {
             self.storm_until_clients_finish(participants, front_end).await;
             self.set_history_complete(true);
             self.finish_actions(participants).await;
             self.recover_after_clients(participants).await;
+        }
+
+        // The recovery, the final reads and the probes. Some seeds then restart all servers, and repeat these.
+        let driver = participants.driver.as_deref().filter(|_| has_final_phase);
+        if let Some(driver) = driver {
+            let ending = Ending { phases: self, participants, driver, front_end };
+            'examination: {
+                if has_final_checks {
+                    // These checks must see no write that the history lacks, and may shut the servers down, so the
+                    // probes come before the reads.
+                    self.recover(participants).await?;
+                    if ending.probe_and_read(self.draws_watch()).await? != Health::Healthy {
+                        break 'examination;
+                    }
+                    if let Some(restart) = ending.take_restart() {
+                        ending.reopen_history();
+                        ending.restart(&restart).await?;
+                        self.recover(participants).await?;
+                        if ending.probe_and_read(false).await? != Health::Healthy {
+                            break 'examination;
+                        }
+                    }
+                    self.set_history_complete(true);
+                    break 'examination;
+                }
+                // The reads come first, because a probe's write could overwrite a lost value.
+                if ending.recover_and_read().await? != Health::Healthy {
+                    break 'examination;
+                }
+                let (restart, is_watched) = (ending.take_restart(), self.draws_watch());
+                if restart.is_some() || ending.needs_checked_probes(is_watched) {
+                    ending.reopen_history();
+                    // Probe before the restart, which would release a leaked lock.
+                    let health = ending.probe(ProbeLog::InHistory, is_watched).await;
+                    if health != Health::Broken {
+                        ending.seek_second_leader().await;
+                        if let Some(restart) = restart {
+                            ending.restart(&restart).await?;
+                        }
+                    }
+                    // The probes have written, so the history needs new final reads in any case.
+                    if ending.recover_and_read().await? != Health::Healthy || health == Health::Broken {
+                        break 'examination;
+                    }
+                }
+                // A probe may end the run, so close the history first.
+                self.set_history_complete(true);
+                ending.probe(ProbeLog::InTrace, false).await;
+            }
+            ending.dismiss_clients().await;
+        } else {
+            if has_final_phase {
+                self.recover(participants).await?;
+            }
             self.converge(participants, async || Health::Healthy).await;
         }
+
+        // The final checks of the test itself. The history has its final reads even if one of them ends the run.
+        if has_final_phase {
+            self.evidence.note_clients_finished();
+            self.set_history_complete(driver.is_some_and(Driver::has_any_read));
+            front_end.final_checks().await;
+        }
+        self.set_history_complete(driver.is_none_or(Driver::has_any_read));
+
+        // The actions again. They come last, because they may change anything.
         self.settle(participants).await;
-        let has_action_run = !self.faults.actions().durations.is_empty();
-        if has_action_run {
+        if !self.faults.actions().durations.is_empty() {
             self.repeat_actions(participants, front_end).await;
             self.settle(participants).await;
         }
-        self.record_end(participants, front_end);
+        Ok(())
     }
 
     /// Tells the storm the groups of replicas, how to wait for a server, and which clients it may tell to rest.
@@ -269,7 +333,7 @@ impl Phases {
             self.stage.use_fair_schedule();
             drop(task::spawn(progress::watch(self.clone(), participants.clone(), limit)));
         }
-        if let Some(rehearsal) = &self.pass.rehearsal {
+        if let Some(rehearsal) = &self.setup.rehearsal {
             self.rehearse(participants, front_end, rehearsal).await;
             self.advise_on_faults(participants, front_end).await;
         } else {

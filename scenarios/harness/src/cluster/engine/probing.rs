@@ -2,7 +2,7 @@
 //! longer does. [`recovery`](crate::recovery) has the rule.
 //!
 //! What worked before is the *baseline*. A run starts it from its *survey*, a request to each server before the storm,
-//! and `run/passes/` adds the rehearsal. A probe may be *redirected* to another server than its client would choose.
+//! and adds the rehearsal from its controls. A probe may be *redirected* to another server than its client would choose.
 
 use std::time::Duration;
 
@@ -24,7 +24,8 @@ impl Ending<'_> {
     pub(super) async fn probe(&self, log: ProbeLog, is_watched: bool) -> Health {
         let Self { phases, participants, front_end, .. } = *self;
         // An outage is less certain if members may have left on purpose, or a failed disk explains refused writes.
-        let are_actions_harmless = phases.pass.awaited.as_ref().is_some_and(|it| it.survives_actions);
+        let are_actions_harmless =
+            phases.setup.controls.baseline.as_ref().is_some_and(|it| it.survives_actions);
         let may_have_shrunk = front_end.may_change_members()
             || !are_actions_harmless && phases.faults.actions().may_have_removed_member;
         phases.meter.with(|availability| {
@@ -78,10 +79,7 @@ impl Phases {
     /// Starts the baseline from what this run shows before its first fault. The rehearsal supplies the rest.
     pub(super) fn prepare_baseline(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let mut availability = self.meter.availability.borrow_mut();
-        // Probes may stop early only in the first pass of a seed, whose results are later compared with the rehearsal.
-        if self.pass.lists_suspicions {
-            availability.role_counts = self.stage.context().setup.role_counts.clone();
-        }
+        availability.role_counts = self.setup.roles();
         let own_client = |client: &StartedClient| Participant::new(&client.name, &client.name);
         availability.scope = if participants.driver.is_some() {
             self.scope(front_end, ProbeLog::InHistory)
@@ -97,7 +95,7 @@ impl Phases {
             availability.baseline.extend(&found);
         } else {
             // Without probes or without a rehearsal, the baseline is what works just before the first fault.
-            self.meter.awaits_first_fault.set(participants.driver.is_none() || self.pass.lacks_rehearsal());
+            self.meter.awaits_first_fault.set(participants.driver.is_none() || self.setup.lacks_baseline());
         }
     }
 
@@ -106,7 +104,7 @@ impl Phases {
         let (mut scope, member_list) = (front_end.scope(log), self.faults.member_list());
         let is_member = |name: &str| self.world.id(name).is_some_and(|node| member_list.is_member(node));
         scope.servers.retain(|server| is_member(&server.name));
-        if !self.pass.may_redirect() {
+        if !self.setup.may_redirect() {
             scope.servers.retain(|server| !server.is_redirected());
         }
         let may_fail = |name: &String| {
@@ -138,14 +136,10 @@ impl Phases {
     pub(super) fn must_all_read(&self) -> bool {
         let reads = Capability::Clients(RequestKind::Read);
         let can_all_read = |baseline: &Baseline| baseline.share_of(&reads) == Some(WorkingShare::All);
-        match &self.pass.awaited {
-            _ if self.plan.strictness.policy() == PartialOutages::Warn => false,
-            Some(baseline) => can_all_read(baseline),
-            None => {
-                self.pass.lacks_rehearsal()
-                    || self.meter.with(|availability| can_all_read(&availability.baseline))
-            }
-        }
+        let is_expected = self.setup.lacks_baseline()
+            || self.setup.controls.baseline.as_ref().is_some_and(can_all_read)
+            || self.meter.with(|availability| can_all_read(&availability.baseline));
+        is_expected && self.plan.strictness.policy() != PartialOutages::Warn
     }
 
     /// Records the partial outages of the test's own clients. These may have given up early, so none is certain.

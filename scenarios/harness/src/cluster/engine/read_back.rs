@@ -1,5 +1,4 @@
-//! The end of a test with generated operations: the recovery, the final reads and the probes. Some seeds then
-//! restart all servers, and repeat these. `Phases::run` calls it after the storm.
+//! The steps at the end of a test with generated operations: the final reads, and the restart of all servers.
 
 use std::rc::Rc;
 
@@ -19,84 +18,22 @@ pub(super) struct Ending<'a> {
     pub(super) front_end: &'a dyn ClusterFrontEnd,
 }
 
-impl Phases {
-    /// Runs the ending. Returns whether everything was read.
-    pub(super) async fn read_back(
-        &self,
-        participants: &Participants,
-        front_end: &dyn ClusterFrontEnd,
-    ) -> Result<bool, NodeFailed> {
-        // Without a driver, no operations are generated, so there are no final reads to make.
-        let Some(driver) = &participants.driver else {
-            self.recover(participants).await?;
-            self.converge(participants, async || Health::Healthy).await;
-            return Ok(true);
-        };
-        let ending = Ending { phases: self, participants, driver, front_end };
-        if front_end.has_final_checks() {
-            ending.probe_then_read().await?;
-        } else {
-            ending.read_then_probe().await?;
-        }
-        driver.dismiss();
-        if !participants.clients.iter().all(StartedClient::has_ended) {
-            self.clients_finish(&participants.clients).await;
-        }
-        Ok(driver.has_any_read())
-    }
-}
-
 impl Ending<'_> {
-    /// The usual ending. The reads come first, because a probe's write could overwrite a lost value.
-    async fn read_then_probe(&self) -> Result<(), NodeFailed> {
-        if self.recover_and_read().await? != Health::Healthy {
-            return Ok(());
-        }
-        let (restart, is_watched) = (self.take_restart(), self.phases.draws_watch());
+    /// Returns whether the probes must enter the history, and so need final reads of their own.
+    pub(super) fn needs_checked_probes(&self, is_watched: bool) -> bool {
         // A fixed sequence of faults never ends with a restart, so it needs another reason to read twice.
         let is_sequence = self.phases.plan.expects_faults && self.front_end.weather().is_none();
-        let needs_checked_probes = is_watched || is_sequence && self.has_one_writer();
-        if restart.is_some() || needs_checked_probes && self.front_end.is_history_valid() {
-            self.reopen_history();
-            // Probe before the restart, which would release a leaked lock.
-            let health = self.probe(ProbeLog::InHistory, is_watched).await;
-            if health != Health::Broken {
-                self.seek_second_leader().await;
-                if let Some(restart) = restart {
-                    self.restart(&restart).await?;
-                }
-            }
-            // The probes have written, so the history needs new final reads in any case.
-            if self.recover_and_read().await? != Health::Healthy || health == Health::Broken {
-                return Ok(());
-            }
-        }
-        // A probe may end the run, so close the history first.
-        self.phases.set_history_complete(true);
-        self.probe(ProbeLog::InTrace, false).await;
-        Ok(())
+        (is_watched || is_sequence && self.has_one_writer()) && self.front_end.is_history_valid()
     }
 
-    /// The ending of a test with its own final checks. Those must see no write that the history lacks, and may shut the
-    /// servers down, so the probes come first.
-    async fn probe_then_read(&self) -> Result<(), NodeFailed> {
-        self.phases.recover(self.participants).await?;
-        if self.probe_and_read(self.phases.draws_watch()).await? != Health::Healthy {
-            return Ok(());
+    pub(super) async fn dismiss_clients(&self) {
+        self.driver.dismiss();
+        if !self.participants.clients.iter().all(StartedClient::has_ended) {
+            self.phases.clients_finish(&self.participants.clients).await;
         }
-        if let Some(restart) = self.take_restart() {
-            self.reopen_history();
-            self.restart(&restart).await?;
-            self.phases.recover(self.participants).await?;
-            if self.probe_and_read(false).await? != Health::Healthy {
-                return Ok(());
-            }
-        }
-        self.phases.set_history_complete(true);
-        Ok(())
     }
 
-    async fn probe_and_read(&self, is_watched: bool) -> Result<Health, NodeFailed> {
+    pub(super) async fn probe_and_read(&self, is_watched: bool) -> Result<Health, NodeFailed> {
         self.phases.expect_recovery();
         let of_probes = self.probe(ProbeLog::InHistory, is_watched).await;
         self.seek_second_leader().await;
@@ -106,7 +43,7 @@ impl Ending<'_> {
 
     /// Gives the servers time to recover, makes a round of final reads, and compares the replicas. Some systems repair
     /// a replica only when it is read, so the comparison comes last.
-    async fn recover_and_read(&self) -> Result<Health, NodeFailed> {
+    pub(super) async fn recover_and_read(&self) -> Result<Health, NodeFailed> {
         let Self { phases, participants, .. } = *self;
         phases.recover(participants).await?;
         phases.expect_recovery();
@@ -124,20 +61,20 @@ impl Ending<'_> {
     }
 
     /// Returns the planned restart, unless the history is already invalid. The restart could repair the damage.
-    fn take_restart(&self) -> Option<FinalRestart> {
+    pub(super) fn take_restart(&self) -> Option<FinalRestart> {
         let restart = self.phases.faults.take_final_restart()?;
         if self.front_end.is_quiet() || !self.front_end.is_history_valid() { None } else { Some(restart) }
     }
 
     /// Prepares the history for another round of final reads. Those already made then count as ordinary reads. The
     /// check looks only at each client's last reads, so call this only if the history is valid so far.
-    fn reopen_history(&self) {
+    pub(super) fn reopen_history(&self) {
         self.phases.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
         self.front_end.reopen_history();
     }
 
     /// Restarts the servers batch by batch.
-    async fn restart(&self, restart: &FinalRestart) -> Result<(), NodeFailed> {
+    pub(super) async fn restart(&self, restart: &FinalRestart) -> Result<(), NodeFailed> {
         self.phases.world.note("the servers restart, and the final reads are repeated");
         for (index, batch) in restart.batches.iter().enumerate() {
             if index > 0 {
@@ -169,6 +106,10 @@ impl Ending<'_> {
             None if damaged(&participants.servers) > 0 => GroupDamage::Minority,
             None => GroupDamage::None,
         });
+        // Until all clients have read, the run may end for waiting longer than its own rehearsal would.
+        let share = WorkingShare::Only(participants.clients.len());
+        let not_all = Measurement { capability: Capability::Clients(RequestKind::Read), share };
+        phases.evidence.suspicions().shortfalls.push(not_all);
         let is_done = |client: &StartedClient| client.has_ended() || !driver.is_reading(&client.name);
         let is_over = || participants.clients.iter().all(is_done);
         // The deadline applies to each read separately, because there may be many keys.
@@ -177,11 +118,8 @@ impl Ending<'_> {
             let busy = || participants.clients.iter().filter(|client| !is_done(client)).cloned().collect();
             phases.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
         }
-        // Record that not all clients could read, so that the run is compared with the rehearsal.
-        if driver.has_skipped_reads.take() && phases.plan.strictness.policy() != PartialOutages::Warn {
-            let share = WorkingShare::Only(participants.clients.len());
-            let found = Measurement { capability: Capability::Clients(RequestKind::Read), share };
-            phases.evidence.suspicions().shortfalls.push(found);
+        if !driver.has_skipped_reads.take() || phases.plan.strictness.policy() == PartialOutages::Warn {
+            phases.evidence.suspicions().shortfalls.pop();
         }
         if driver.has_any_read() {
             return Health::Healthy;

@@ -52,7 +52,7 @@ impl Phases {
         }
         // `Commands` is the kind of fault that starts actions.
         if !front_end.targets_of(Kind::Commands).is_empty() {
-            self.rehearse_actions(participants, front_end, plan.repetitions.actions).await;
+            self.rehearse_actions(participants, front_end, plan.actions).await;
         }
         let member_list = self.faults.member_list();
         let mut members = front_end.targets_of(Kind::Membership);
@@ -92,7 +92,7 @@ impl Phases {
             sleep(RETRY).await;
         }
         driver.pause();
-        for (name, successes) in &plan.repetitions.operations {
+        for (name, successes) in &plan.operations {
             // Repeat the operation to see whether it stops working even without faults. Use twice the successes of the
             // run with faults, since attempts with unknown outcomes may have taken effect too.
             for client in driver.names().into_iter().cycle().take(2 * *successes as usize) {

@@ -182,15 +182,20 @@ impl Phases {
     pub(super) async fn repeat_actions(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let was_shut_down =
             |server: &Rc<dyn Server>| server.has_finished() && self.world.has_ever_listened(server.id());
-        let baseline = self.pass.awaited.as_ref();
-        if baseline.is_none() && !self.pass.lists_suspicions || participants.servers.iter().any(was_shut_down)
-        {
+        let baseline = &self.setup.controls.baseline.clone().unwrap_or_default();
+        if self.setup.rehearsal.is_some() || participants.servers.iter().any(was_shut_down) {
             return;
         }
         let (mut due, mut others) = (Vec::new(), Vec::new());
         for trial in self.trials() {
             let servers = self.working_servers(&trial);
-            if servers.is_empty() || baseline.is_some_and(|baseline| !baseline.is_repeatable(&trial.name)) {
+            if servers.is_empty() {
+                continue;
+            }
+            if !baseline.is_repeatable(&trial.name) {
+                // The rehearsal of this seed's own settings may be able to repeat it.
+                let is_in_doubt = self.faults.actions().in_doubt(&trial.name).is_some();
+                self.evidence.suspicions().shortfalls.extend(is_in_doubt.then(|| trial.measurement()));
                 continue;
             }
             // If a fault may have broken the action, `in_doubt` returns the servers on which it last failed.
@@ -202,8 +207,9 @@ impl Phases {
                 None => others.push(trial),
             }
         }
-        let Some(baseline) = baseline else { return self.list_failing_actions(due).await };
+        self.evidence.suspicions().repeated.extend(due.iter().map(|trial| trial.name.clone()));
         let broken = self.await_working_actions(baseline, due, others).await;
+        self.evidence.suspicions().shortfalls.extend(broken.iter().map(ActionTrial::measurement));
         // A client of the test's own, or a fault, may have removed what an action needs.
         let is_certain = baseline.survives_actions
             && !(front_end.has_final_checks()
@@ -215,20 +221,7 @@ impl Phases {
         }
     }
 
-    /// Tries the actions briefly, in a seed's first pass. If the rehearsal does better, the seed gets a second pass.
-    async fn list_failing_actions(&self, mut due: Vec<ActionTrial>) {
-        self.evidence.suspicions().repeated.extend(due.iter().map(|trial| trial.name.clone()));
-        for round in 0..BRIEF_ROUNDS {
-            for trial in due.iter_mut().filter(|trial| trial.successes == 0) {
-                sleep(RETRY * round).await;
-                self.retry(trial).await;
-            }
-        }
-        let found = due.iter().map(ActionTrial::measurement).filter(|found| found.share != WorkingShare::All);
-        self.evidence.suspicions().shortfalls.extend(found);
-    }
-
-    /// Retries the `due` actions, in a second pass, until they work as in the baseline. Returns those that never do.
+    /// Retries the `due` actions until they work as in the baseline. Returns those that never do.
     async fn await_working_actions(
         &self,
         baseline: &Baseline,

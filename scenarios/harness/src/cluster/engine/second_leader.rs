@@ -16,7 +16,7 @@ impl Ending<'_> {
         let (context, writes) = (self.phases.stage.context(), through(RequestKind::Write));
         let surveyed = self.phases.meter.with(|availability| availability.baseline.share_of(&writes));
         context.conditions.are_drawn()
-            && context.setup.role_counts.share_of(&writes).or(surveyed) == Some(WorkingShare::Only(1))
+            && context.setup.roles().share_of(&writes).or(surveyed) == Some(WorkingShare::Only(1))
     }
 
     /// Sends a write through each client, and then to each server that has accepted none. Final reads must follow.

@@ -25,7 +25,7 @@ const FREE_EVENTS: u64 = 10_000;
 /// On average, even the most expensive watch may add one event for this many of the run.
 const COST_RATIO: u64 = 100;
 
-/// What the run was like when its servers first idled after the storm. Up to there, all passes of a seed are the same,
+/// What the run was like when its servers first idled after the storm. Up to there, all executions of a seed are the same,
 /// so they all decide alike whether to watch.
 #[derive(Clone, Copy)]
 pub(super) struct IdleCost {
@@ -99,7 +99,7 @@ impl Phases {
         let has_errors = samples.iter().any(|sample| sample.failures > 0);
         self.evidence.suspicions().load.extend(samples.into_iter().filter(|sample| sample.failures > 1));
         let health = if has_errors { self.probe_again(examiner).await } else { Health::Healthy };
-        let mut doubted = self.pass.awaited.iter().flat_map(|baseline| &baseline.load);
+        let mut doubted = self.setup.controls.baseline.iter().flat_map(|baseline| &baseline.load);
         match doubted.find(|before| before.class == RequestClass::Sparse) {
             Some(before) if health == Health::Healthy => {
                 self.await_fewer_errors(examiner, before, began).await

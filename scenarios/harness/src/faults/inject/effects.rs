@@ -39,10 +39,10 @@ impl Injector {
         FaultScope { nodes: names(nodes), from: names(others), ..FaultScope::default() }
     }
 
-    /// Describes a node for the fault log: as "leader" if the story has just reported it as such, or else by name.
+    /// Describes a node for the fault log. Its role is "leader" if the story has just reported it as such.
     pub(super) fn scope_of(&self, node: NodeId) -> FaultScope {
-        let name = if self.reported_leader() == Some(node) { "leader".into() } else { self.world.name(node) };
-        FaultScope { nodes: vec![name], ..FaultScope::default() }
+        let role = (self.reported_leader() == Some(node)).then_some("leader");
+        FaultScope { role, ..self.scope_of_links(&[node], &[]) }
     }
 
     /// Counts and traces a fault that the simulator does not record by itself.
@@ -64,14 +64,13 @@ impl Injector {
         self.active.cut(self.world, &cuts).during(end).await;
     }
 
-    /// Describes a cut for the fault log. One that isolates the leader from all other servers names only that role.
+    /// Describes a cut for the fault log. One that isolates the leader from all other servers has that role.
     fn scope_of_cut(&self, NetworkCut { from, to, one_way }: &NetworkCut) -> FaultScope {
         let servers = &self.topology.servers;
         let is_to_rest = to.len() + 1 == servers.len() && to.iter().all(|node| servers.contains(node));
-        match from[..] {
-            [node] if self.reported_leader() == Some(node) && is_to_rest && !one_way => self.scope_of(node),
-            _ => FaultScope { one_way: *one_way, ..self.scope_of_links(from, to) },
-        }
+        let is_leader = self.reported_leader().is_some_and(|leader| *from == [leader]);
+        let role = (is_leader && is_to_rest && !one_way).then_some("leader");
+        FaultScope { role, one_way: *one_way, ..self.scope_of_links(from, to) }
     }
 
     /// Returns the cuts of a partition. By default it cuts off the other servers, or the clients of a single server.
@@ -276,7 +275,7 @@ impl Injector {
             Some(Action::Printed(line)) => {
                 // Timestamps and counters differ from run to run.
                 let on = line.split(char::is_numeric).max_by_key(|piece| piece.len()).map(str::to_owned);
-                scope = FaultScope { nodes: vec!["printer".into()], on, ..scope };
+                scope = FaultScope { role: Some("printer"), on, ..scope };
                 place = "while it prints a line";
             }
             Some(_) => {}

@@ -10,14 +10,14 @@ use stormglass_sim::{CrashPoint, NodeId};
 use super::roles::ReportedLeader;
 use super::wait::FaultTrigger;
 use super::{DueFault, Injector};
-use crate::faults::log::{AppliedFault, FaultScope, InjectedFault, LoggedFault};
+use crate::faults::log::{AppliedFault, FaultRecord, FaultScope};
 use crate::faults::step::{Fault, FaultOrigin};
 use crate::support::{printable, span};
 use crate::weather::Kind;
 
 impl Injector {
     /// Logs that a fault takes effect now. The returned future waits until the fault ends, and logs the actual end.
-    /// `parts` names its nodes as a story file would, with one part for each cut of a partition.
+    /// `parts` names its nodes, with one part for each cut of a partition.
     pub(super) fn log_fault<'a>(
         &'a self,
         due: &'a DueFault,
@@ -62,6 +62,7 @@ impl Injector {
             shared.progress.announce_change();
             let entry = &mut shared.record.entries[index];
             entry.end_at(self.world.now());
+            entry.events.1 = Some(self.world.events());
             if let Some(applied) = &mut entry.applied {
                 applied.end = now;
                 applied.until = due.end_signal.as_ref().and_then(|end| end.get()?.clone());
@@ -82,7 +83,7 @@ impl Injector {
         if due.fault.kind.is_instant() { Duration::ZERO } else { due.expected_end.saturating_sub(self.now()) }
     }
 
-    fn entry(&self, due: &DueFault, targets: &[NodeId], text: &str, parts: Vec<FaultScope>) -> LoggedFault {
+    fn entry(&self, due: &DueFault, targets: &[NodeId], text: &str, parts: Vec<FaultScope>) -> FaultRecord {
         let Fault { kind, random, .. } = due.fault;
         let (world, lasts) = (self.world, self.time_left_of(due));
         let trigger = due.trigger.as_ref().map(|trigger| self.describe(trigger)).unwrap_or_default();
@@ -90,20 +91,16 @@ impl Injector {
             let earlier = format!("was the leader at {}", span(at));
             format!(" ({} {})", world.name(node), if at == world.now() { "is the leader" } else { &earlier })
         });
-        let part = |struck| InjectedFault {
-            kind,
-            storm_began_ns: self.began.as_nanos() as u64,
-            at_ns: (world.now() - self.began).as_nanos() as u64,
-            lasts_ns: lasts.as_nanos() as u64,
-            struck,
-            variant: kind.has_variants().then(|| format!("{random:x}")),
-        };
-        LoggedFault {
+
+        FaultRecord {
             kind,
             is_active: !kind.is_instant(),
             during: world.now()..world.now() + lasts,
             text: format!("{text}{trigger}{role}"),
-            parts: parts.into_iter().map(part).collect(),
+            events: (world.events(), None),
+            targets: parts,
+            storm_began: self.began,
+            random,
             applied: self.circumstances(due, targets),
         }
     }

@@ -58,7 +58,7 @@ pub(super) fn passing_run_data(
 ) -> RunData {
     let messages = Messages::of(trace);
     // The passing run comes with no result. Its `failure` only marks the last event of interest.
-    let spans = spans(trace, None);
+    let spans = spans(trace);
     let until = failed
         .trace
         .at(failed.failure.event)

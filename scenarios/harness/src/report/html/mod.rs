@@ -246,7 +246,7 @@ impl HtmlReport<'_> {
         if self.summary.is_some() {
             messages.notice_remaining_delays(steps::MAX_NEEDED);
         }
-        let spans = spans(&trace, self.outcome);
+        let spans = spans(&trace);
         let failure = TracedFailure::of(&trace, &spans, violation, messages.usual_delay);
         let witness = violation.map(report::witness).unwrap_or_default();
         let run = ParsedRun {

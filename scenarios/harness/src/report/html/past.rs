@@ -164,7 +164,7 @@ mod tests {
     fn a_wrong_answer_is_found_by_its_operation() {
         let trace = Trace::read(STALE).unwrap();
         let violation = Violation::new("linearizable", "c", "c0 read x = 1, although c1 had written 2");
-        let failure = TracedFailure::of(&trace, &spans(&trace, None), Some(&violation), 1_000_000);
+        let failure = TracedFailure::of(&trace, &spans(&trace), Some(&violation), 1_000_000);
         let name = |node: usize| &*trace.nodes[node];
         assert_eq!((failure.event, name(failure.node), name(failure.decided_by)), (12, "c", "a"));
         assert_eq!(failure.chain, [12, 11, 10, 9, 8, 7], "back to the request of the client");

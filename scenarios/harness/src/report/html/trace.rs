@@ -7,6 +7,7 @@ use std::ops::Range;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 
+use crate::faults::log::TracedFault;
 use crate::story::context::evidence::for_reports::{ANSWERED_BY, FAILING_STACK};
 use crate::support::LogLine;
 
@@ -52,6 +53,8 @@ pub(super) enum EventKind {
     Thread,
     /// A result of the search for a value in messages and files.
     Found,
+    /// The record of an injected fault.
+    Fault,
     #[serde(other)]
     Other,
 }
@@ -88,6 +91,11 @@ struct EventHeader<'a> {
     sent: u64,
     #[serde(default)]
     task: u64,
+}
+
+#[derive(Deserialize)]
+struct FaultLine {
+    fault: TracedFault,
 }
 
 /// The fields that only some events have.
@@ -202,6 +210,8 @@ pub(super) struct Trace<'a> {
     pub(super) events: Vec<TraceEvent>,
     /// The `found` lines. They are not in `events`, so that a run compares equal to one that searched for no value.
     pub(super) value_matches: Vec<ValueMatch>,
+    /// The records of the injected faults, which are no events either.
+    pub(super) faults: Vec<TracedFault>,
     /// The names of the nodes, in the order in which they appear.
     pub(super) nodes: Vec<String>,
 }
@@ -213,8 +223,13 @@ const WORLD: &str = "world";
 impl<'a> Trace<'a> {
     /// Parses a trace. The error names the invalid line.
     pub(super) fn read(text: &'a str) -> Result<Trace<'a>, String> {
-        let mut trace =
-            Trace { text, events: Vec::new(), value_matches: Vec::new(), nodes: vec![WORLD.into()] };
+        let mut trace = Trace {
+            text,
+            events: Vec::new(),
+            value_matches: Vec::new(),
+            faults: Vec::new(),
+            nodes: vec![WORLD.into()],
+        };
         let mut by_id: FxHashMap<u64, usize> = FxHashMap::default();
         let mut nodes = BTreeMap::from([(WORLD.to_owned(), TEST_NODE)]);
         let mut start = 0;
@@ -235,6 +250,12 @@ impl<'a> Trace<'a> {
             if head.event == EventKind::Found {
                 let value_match = serde_json::from_str(line).unwrap_or_default();
                 trace.value_matches.push(ValueMatch { event: index.saturating_sub(1), node, ..value_match });
+                continue;
+            }
+            if head.event == EventKind::Fault {
+                let FaultLine { fault } =
+                    serde_json::from_str(line).map_err(|it| format!("line {}: {it}", number + 1))?;
+                trace.faults.push(fault);
                 continue;
             }
             // Causes can only refer to earlier events, so even a corrupt trace has no cycles.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::process::EndlessLoop;
 
-use crate::run::mode::RunAttempt;
+use crate::run::RunAttempt;
 use crate::story::context::SeedAndSchedule;
 use crate::support::{from_bytes, os};
 
@@ -31,8 +31,6 @@ pub(super) struct BranchRequest {
 pub(super) enum BranchReply {
     Done {
         attempt: Box<RunAttempt>,
-        /// If an endless loop has ended the run, all loops found so far. The run must be repeated with this list.
-        retry_with: Option<Vec<EndlessLoop>>,
         /// The CPU time of the processes in the sender's snapshot, if it has one.
         held_time: Option<Duration>,
     },

@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use self::channel::{BranchChannel, BranchReply, BranchRequest};
 pub(super) use self::world::{end_start, is_abandoned};
+use super::RunAttempt;
 use super::RunRequest;
-use super::mode::RunAttempt;
 use crate::story::Story;
 use crate::story::context::SeedAndSchedule;
 
@@ -46,7 +46,7 @@ struct BootSnapshot {
 
 /// Returns a key that is equal for requests that can share a boot snapshot, or `None` if this one can use none.
 fn sharing_key(story: &Story, request: &RunRequest) -> Option<String> {
-    let has_output = [&request.trace, &request.decisions, &request.cores].iter().any(|path| path.is_some());
+    let has_output = request.files().next().is_some() || request.cores.is_some();
     if story.starts.is_none() || !request.may_branch || has_output || request.shows_logs {
         return None;
     }
@@ -55,7 +55,8 @@ fn sharing_key(story: &Story, request: &RunRequest) -> Option<String> {
     let is_plain = request.overrides.is_empty();
     let SeedAndSchedule { seed, schedule } =
         if is_plain { shared? } else { SeedAndSchedule::of(story, request) };
-    let rest = RunRequest { seed, schedule, overrides: Default::default(), ..request.clone() };
+    let rest =
+        RunRequest { seed, schedule, overrides: Default::default(), loops: Vec::new(), ..request.clone() };
     serde_json::to_string(&(rest, shared, is_plain)).ok()
 }
 
@@ -67,7 +68,7 @@ impl BootSnapshots {
         if self.0.len() == MAX_SNAPSHOTS {
             return None;
         }
-        let Some((mut snapshot, BranchReply::Done { attempt, retry_with, held_time })) =
+        let Some((mut snapshot, BranchReply::Done { attempt, held_time })) =
             ask_or_boot(slot, story, request)
         else {
             self.0.insert(request.story.clone(), SnapshotSlot { key, snapshot: None });
@@ -78,9 +79,7 @@ impl BootSnapshots {
             snapshot.held_time = held_time;
             self.0.insert(request.story.clone(), SnapshotSlot { key, snapshot: Some(snapshot) });
         }
-        // If an executable's endless loop has ended the run, repeat it with that loop known.
-        let Some(loops) = retry_with else { return Some(*attempt) };
-        self.run(story, &RunRequest { loops, ..request.clone() })
+        Some(*attempt)
     }
 
     /// Returns the total CPU time used by the suspended processes in all retained snapshots.

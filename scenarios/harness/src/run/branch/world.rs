@@ -14,7 +14,6 @@ use stormglass_sim::{Seed, Sim, guard};
 
 use super::channel::{BranchChannel, BranchReply, BranchRequest};
 use crate::outcome::ViolationKind;
-use crate::run::mode::ExecutionMode;
 use crate::run::{CompletedRun, RunRequest, STACK, perform};
 use crate::story::Story;
 use crate::story::context::SeedAndSchedule;
@@ -79,7 +78,7 @@ pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, par
             timeout: request.timeout,
             memory: request.memory.unwrap_or(u64::MAX),
         }));
-        let ran = catch_unwind(AssertUnwindSafe(|| perform(story, request, &ExecutionMode::Tasks, new_sim)));
+        let ran = catch_unwind(AssertUnwindSafe(|| perform(story, request, Default::default(), new_sim)));
         STATE.take().expect("it is set above").finish(ran.ok());
     });
 }
@@ -199,14 +198,13 @@ impl BranchState {
     fn finish(mut self, ran: Option<CompletedRun>) {
         // In a branch, a lack of memory or a refusal may be due to the memory that the snapshots take.
         let is_doubtful = |ran: &CompletedRun| {
-            let kind = ran.attempt.outcome.violation_kind();
+            let kind = ran.attempt.result.violation_kind();
             self.depth > 0 && matches!(kind, Some(ViolationKind::OutOfMemory | ViolationKind::Refused))
         };
         let reply = match ran {
             Some(mut ran) if !is_doubtful(&ran) => {
-                let retry_with = ran.retry_with(&self.request.loops);
                 ran.attempt.costs.subtract(&self.reported);
-                BranchReply::Done { attempt: ran.attempt.into(), retry_with, held_time: None }
+                BranchReply::Done { attempt: ran.attempt.into(), held_time: None }
             }
             _ => BranchReply::Failed,
         };

@@ -101,7 +101,7 @@ impl InputState {
     fn announce(&mut self, private: &BTreeMap<Query, Option<Answer>>, kept_in: &io::Result<InputStore>) {
         let names = private
             .keys()
-            .filter(|query| !privacy::names_secret(query))
+            .filter(|query| !store::names_secret(query))
             .map(|query| &query.name)
             .filter(|name| self.announced.insert((*name).clone()));
         let Some(names) = changes::listed(names).filter(|_| !self.is_quiet) else { return };
@@ -292,7 +292,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
             }
             (answer, _) => (Privacy::is_private_value(&query, &answer), Some(answer)),
         };
-        if is_private || privacy::names_secret(&query) {
+        if is_private || store::names_secret(&query) {
             private.insert(query, answer);
         } else {
             public.extend(answer.map(|answer| (query, answer)));

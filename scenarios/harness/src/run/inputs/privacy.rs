@@ -11,7 +11,7 @@ use stormglass_sim::inputs::{Answer, Kind, Query};
 
 use super::changes::{is_installed, is_setting};
 use crate::outcome::COMMAND_SUFFIX;
-use crate::support::secrets::{has_secret_name, mask};
+use crate::support::secrets::has_secret_name;
 use crate::support::{begins_with, cache, os};
 
 const ELF: &[u8] = b"\x7fELF";
@@ -38,7 +38,7 @@ enum GitStatus {
     Ignored,
 }
 
-/// Judges the inputs of one recording.
+/// Classifies the inputs of one recording.
 pub(super) struct Privacy {
     story: PathBuf,
     /// The current folder and that of the story, with their repositories, unless one is the root or the home folder.
@@ -51,11 +51,6 @@ pub(super) struct Privacy {
 
 fn canonical(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| path.to_owned())
-}
-
-/// Returns whether even the name of an input is private, as when a secret argument was looked up as a program.
-pub(super) fn names_secret(query: &Query) -> bool {
-    mask(&query.name) != query.name
 }
 
 fn repository_of(folder: &Path) -> Option<&Path> {

@@ -52,6 +52,11 @@ pub struct Manifest {
     substitutes: BTreeMap<String, PathBuf>,
 }
 
+/// Returns whether even the name of an input is private, as when a secret argument was looked up as a program.
+pub(super) fn names_secret(query: &Query) -> bool {
+    crate::support::secrets::mask(&query.name) != query.name
+}
+
 /// A file whose content is recorded.
 pub struct RecordedFile<'a> {
     pub query: &'a Query,
@@ -187,7 +192,7 @@ impl InputStore {
         public: BTreeMap<Query, Answer>,
         private: BTreeMap<Query, Option<Answer>>,
     ) -> io::Result<String> {
-        let withheld = private.keys().filter(|query| !super::privacy::names_secret(query)).cloned().collect();
+        let withheld = private.keys().filter(|query| !names_secret(query)).cloned().collect();
         let kept =
             to_stored(private.into_iter().filter_map(|(query, answer)| Some((query, answer?))).collect());
         let list = serde_json::to_vec(&kept)?;

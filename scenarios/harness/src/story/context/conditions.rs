@@ -9,7 +9,7 @@ use stormglass_sim::World;
 
 use super::settings::place_in_round;
 use super::{RunEvidence, RunSetup};
-use crate::outcome::SettingRules;
+use crate::outcome::{Answer, SettingRules};
 use crate::support::RandomStream;
 use crate::weather::conditions::{Condition, Dimension, ROUND};
 
@@ -77,7 +77,7 @@ impl SeedConditions {
 
     /// Returns whether seeds draw conditions. A rehearsal has the plain ones, so that it can serve all seeds.
     pub(crate) fn are_drawn(&self) -> bool {
-        self.setup.pass.rehearsal.is_none()
+        self.setup.rehearsal.is_none()
     }
 
     /// Returns the value that the user has chosen for a dimension, if there is one.
@@ -185,8 +185,19 @@ impl SeedConditions {
         self.drawn.borrow().values().copied().collect()
     }
 
+    /// Returns whether faults may strike during the setup, which must then run again. If not, the result says why.
+    pub fn may_disturb_setup(&self) -> bool {
+        let why = match self.setup.controls.repeats_setup.unwrap_or_default() {
+            Answer::Yes => return true,
+            Answer::No => "it cannot be repeated",
+            Answer::Unknown => "the rehearsal did not show whether it can be repeated",
+        };
+        self.evidence.note(format!("faults during the setup were not tested, because {why}"));
+        false
+    }
+
     /// Returns whether this run is a rehearsal that shows whether the setup can be repeated.
     pub fn repeats_setup(&self) -> bool {
-        self.setup.pass.rehearsal.as_ref().is_some_and(|rehearsal| rehearsal.repeats_setup)
+        self.setup.rehearsal.as_ref().is_some_and(|rehearsal| rehearsal.repeats_setup)
     }
 }

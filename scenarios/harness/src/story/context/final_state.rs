@@ -27,7 +27,7 @@ impl RunContext {
         self.evidence.set_final_state(nodes, !rules.ends_at_return, self.clients.awaits_answer());
     }
 
-    /// Records what `run/passes/mod.rs` needs to decide whether the operator's restart could cure this run.
+    /// Records what the runner needs to decide whether the operator's restart could cure this run.
     fn record_unrestarted_servers(&self) {
         let unrestarted = self.faults.operator().map(|operator| operator.unrestarted()).unwrap_or_default();
         let is_storm_over = self.world.activity(|activity| activity.phase) == Phase::Calm;

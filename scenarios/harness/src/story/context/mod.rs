@@ -58,16 +58,19 @@ impl RunContext {
 
     /// Returns whether this run is a rehearsal, which has no storm.
     pub fn is_rehearsal(&self) -> bool {
-        self.setup.pass.rehearsal.is_some()
+        self.setup.rehearsal.is_some()
     }
 
-    /// Records that the test supports rehearsals, if this run is one. With `is_strict`, a safety violation in the
+    /// Declares a test that has rehearsals, and ends its run if that has no controls yet. With `is_strict`, a safety violation in the
     /// rehearsal keeps the campaign from passing.
     pub fn begin_rehearsal(&self, is_strict: bool) {
         if self.is_rehearsal() {
             let mut report = self.evidence.rehearsal();
             report.has_begun = true;
             report.is_strict = is_strict;
+        } else if self.setup.lacks_controls {
+            self.evidence.suspicions().lacks_controls = true;
+            self.evidence.end_broken("a cluster test has controls", "its rehearsal has not run");
         }
     }
 

@@ -12,15 +12,16 @@ use std::future::Future;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use stormglass_sim::{Seed, World, guard};
+use stormglass_sim::{Seed, World};
 
 use self::call::CheckCall;
 use super::seeds::{SEED_VARIABLE, Seeds, is_replay};
 use super::tally;
 use crate::campaign::{KnownFailures, StoryTally};
-use crate::outcome::{RunResult, Verdict, Violation};
+use crate::outcome::RunResult;
 use crate::report::{headline, witness};
-use crate::run::{self, ExecutionMode, RunAttempt, fork, mode};
+use crate::run::RunRequest;
+use crate::runner::{Runner, TestHost};
 use crate::story::Story;
 use crate::support::printable;
 
@@ -90,11 +91,11 @@ impl Story {
         let call = CheckCall::begin(self);
         let mut story = self.clone();
         story.rules.is_test = true;
-        let run = |seed, mode| run_once(&story, seed, mode);
+        let host = TestHost::new(&story);
         // A re-executed test program does what its parent asks for. Otherwise the seeds run here.
-        let result = rerun::follow_request(&call, &run).unwrap_or_else(|| {
+        let result = rerun::follow_request(&call, host).unwrap_or_else(|| {
             let progress = CheckProgress { seeds: seeds.or_from_environment(), tally: StoryTally::new(self) };
-            check_all(&call, progress, &run)
+            check_all(&call, progress, host)
         });
         call.end(&result);
         if let Err(message) = result {
@@ -103,19 +104,8 @@ impl Story {
     }
 }
 
-/// Runs a seed on a new thread, which is abandoned if a step does not return.
-fn run_once(story: &Story, seed: Seed, mode: ExecutionMode) -> RunAttempt {
-    let story = story.clone();
-    let ran = guard::on_watched_thread(seed.0, run::STACK, fork::STEP / 2, move || {
-        run::for_check(&story, seed, &mode)
-    });
-    // Such a step hangs, or a node has called `exit`, which works only with a thread per task.
-    ran.unwrap_or_else(|step| {
-        let has_exited = step == guard::EXIT;
-        let violation = Violation::new("hang", "every step ends", step);
-        let outcome = RunResult::lost("", seed.0, None, Verdict::Liveness, violation);
-        if has_exited { mode::ask_for_threads(outcome) } else { outcome }.into()
-    })
+fn run_seed(runner: &mut Runner<TestHost<'_>>, Seed(seed): Seed) -> RunResult {
+    runner.run(RunRequest::new(runner.host.story.name(), seed, None)).result
 }
 
 /// The seeds of one `check` call, and a tally of the runs that have completed without failing.
@@ -126,6 +116,18 @@ struct CheckProgress {
 }
 
 impl CheckProgress {
+    /// Runs the seeds until one fails, and returns that run.
+    fn run(&mut self, runner: &mut Runner<TestHost<'_>>) -> Option<RunResult> {
+        for seed in self.seeds.iter() {
+            let outcome = run_seed(runner, seed);
+            if tally::fails_test(&outcome) {
+                return Some(outcome);
+            }
+            self.tally.count(&outcome);
+        }
+        None
+    }
+
     /// Returns the result of a `check` call in which no seed failed: an error if the runs tested
     /// too little.
     fn finish(self) -> Result<(), String> {
@@ -134,18 +136,11 @@ impl CheckProgress {
     }
 }
 
-/// Runs a seed in the calling process.
-type RunSeed<'a> = &'a (dyn Fn(Seed, ExecutionMode) -> RunAttempt + Sync);
-
 /// Runs the seeds until one fails. Returns the message of the failure.
-fn check_all(call: &CheckCall, mut progress: CheckProgress, run: RunSeed<'_>) -> Result<(), String> {
+fn check_all(call: &CheckCall, mut progress: CheckProgress, host: TestHost<'_>) -> Result<(), String> {
     let start = progress.clone();
-    for seed in progress.seeds.iter() {
-        let attempt = run(seed, ExecutionMode::Tasks);
-        if tally::fails_test(&attempt.outcome) {
-            return rerun::continue_after(call, &progress, attempt, run);
-        }
-        progress.tally.count(&attempt.outcome);
+    if let Some(failed) = progress.run(&mut Runner::new(host)) {
+        return rerun::continue_after(call, &progress, &failed, host);
     }
     progress.finish()?;
     // The user is replaying a seed whose failure may occur only in a fresh process, so try it there too.

@@ -18,9 +18,9 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::guard;
 
 use super::call::CheckCall;
-use super::{CALL_VARIABLE, CheckProgress, REQUEST_VARIABLE, RunSeed, failure_message, forked};
-use crate::outcome::RunResult;
-use crate::run::{RunAttempt, mode};
+use super::{CALL_VARIABLE, CheckProgress, REQUEST_VARIABLE, failure_message, forked};
+use crate::outcome::{RunResult, ViolationKind};
+use crate::runner::TestHost;
 use crate::testing::tally;
 
 /// What the child needs to run a call of `check` for its parent.
@@ -44,7 +44,7 @@ thread_local! {
 
 /// Handles a `check` call in the child. A call before the requested one returns the result that it had in the parent.
 /// The requested call runs, and then the process exits. Returns `None` in the parent and on other threads.
-pub(super) fn follow_request(call: &CheckCall, run: RunSeed<'_>) -> Option<Result<(), String>> {
+pub(super) fn follow_request(call: &CheckCall, host: TestHost<'_>) -> Option<Result<(), String>> {
     let request: RerunRequest = serde_json::from_str(&std::env::var(REQUEST_VARIABLE).ok()?).ok()?;
     if request.call.thread != call.thread {
         return None;
@@ -56,7 +56,7 @@ pub(super) fn follow_request(call: &CheckCall, run: RunSeed<'_>) -> Option<Resul
     if request.call != *call {
         std::process::exit(0);
     }
-    answer(&request, run)
+    answer(&request, host)
 }
 
 struct RerunOutput {
@@ -119,30 +119,33 @@ fn run_in_child(
 pub(super) fn continue_after(
     call: &CheckCall,
     progress: &CheckProgress,
-    first: RunAttempt,
-    run: RunSeed<'_>,
+    first: &RunResult,
+    host: TestHost<'_>,
 ) -> Result<(), String> {
-    let failure = Err(failure_message(&first.outcome));
+    let failure = Err(failure_message(first));
     let is_test = call.test().is_some();
     if is_test {
-        match run_in_child(call, progress, Some(&first.outcome)) {
+        match run_in_child(call, progress, Some(first)) {
             // The same failure again, whose output is already printed.
             Ok(Some(repeated)) if repeated.result == failure => return failure,
             Ok(Some(repeated)) => return repeated.accept(),
-            Err(error) if mode::needs_fork(&first.outcome) => return Err(error),
+            Err(error) if first.lacks_isolation() => return Err(error),
             Ok(None) | Err(_) => {}
         }
     }
     // Find out whether a panic was only due to a missing tokio runtime, which a fork can provide.
-    let first = forked::examine(first, run);
+    let first = match first.violation_kind() {
+        Some(ViolationKind::Panic) => forked::examine(first, host),
+        _ => first.clone(),
+    };
     // A program that is not a test may have other side effects, so it is re-executed only if it needs a fork.
-    if !mode::needs_fork(&first) {
+    if !first.lacks_isolation() {
         return failure;
     }
     if !is_test && let Some(repeated) = run_in_child(call, progress, Some(&first))? {
         return repeated.accept();
     }
-    forked::check_with_captured_output(&first, progress, run)
+    forked::check_with_captured_output(&first, progress, host)
 }
 
 /// Repeats a passing seed in a fresh process, since the failure to replay may occur only there.
@@ -166,12 +169,12 @@ fn between_marks(text: &str) -> (&str, Option<&str>) {
 }
 
 /// In the child: runs the requested call of `check`, reports its result, and exits.
-fn answer(request: &RerunRequest, run: RunSeed<'_>) -> ! {
+fn answer(request: &RerunRequest, host: TestHost<'_>) -> ! {
     print!("{BEGIN}");
     eprint!("{BEGIN}");
     let result = match &request.first {
-        Some(first) => forked::check_after(first, &request.progress, run),
-        None => forked::check(request.progress.clone(), run),
+        Some(first) => forked::check_after(first, &request.progress, host),
+        None => forked::check(request.progress.clone(), host),
     };
     let message = result.err().unwrap_or_default();
     print!("{END}");

@@ -1,15 +1,16 @@
-//! Handles a test's failure: shrinks it, saves it, writes an HTML report and prints a summary.
+//! Keeps a test's failure in its corpus, and builds the message with which the test fails.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use super::progress::TestProgress;
 use super::{Settings, StoryTest};
-use crate::campaign::{Reproduction, RunRequest, SavedRun, Workers, write_atomically};
-use crate::diagnosis::shrink::{Minimality, ShrinkBudget, shrink};
+use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers, write_atomically};
+use crate::cli::failure::FailureJob;
+use crate::diagnosis::shrink::{Minimality, ShrinkBudget};
 use crate::outcome::{RunResult, ViolationKind};
-use crate::report::html::HtmlReport;
 use crate::report::{self, headline};
-use crate::run::mode;
+use crate::run::Catalog;
 use crate::support::{CommandError, LIKELY_CAUSE, link, print_note, printable, shell_word};
 use crate::testing::seeds::SEED_VARIABLE;
 
@@ -17,6 +18,7 @@ use crate::testing::seeds::SEED_VARIABLE;
 const MAX_SHRINK_RUNS: u64 = 5000;
 
 /// A finding in the test's corpus, the folder of saved failures that run before its seeds.
+#[derive(Clone)]
 pub(super) struct CorpusFinding {
     pub(super) path: PathBuf,
     pub(super) finding: SavedRun,
@@ -37,7 +39,7 @@ impl FailedRun {
         let by_seed = format!("{SEED_VARIABLE}={seed} {} {}", test.program.cargo_test(), test.program.test());
         let mut lines: Vec<_> =
             report::other_failures(&self.outcome).map(|title| format!("also: {title}")).collect();
-        let has_wrong_setting = settings.native && mode::needs_fork(&self.outcome);
+        let has_wrong_setting = settings.native && self.outcome.lacks_isolation();
         if has_wrong_setting {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         }
@@ -46,14 +48,10 @@ impl FailedRun {
             lines.push(format!("replay:  {by_seed}"));
             return Ok(self.message(seed, &lines));
         }
-        let kept_line =
-            if self.kept.is_none() { Some(self.shrink_and_keep(settings, &mut lines)) } else { None };
+        let kept_line = self.kept.is_none().then(|| self.keep(settings));
+        lines.extend(self.explain(settings, kept_line.is_some())?);
         // Prefer to replay the file, since the seed alone would give the original run and shrink it again.
-        let replay = self.replay_of_file(settings).unwrap_or(by_seed);
-        lines.extend(report::file_system_line(&self.outcome));
-        lines.extend(report::disk_error_lines(&self.outcome));
-        lines.extend(self.explain(settings, &replay)?);
-        lines.push(format!("replay:  {replay}"));
+        lines.push(format!("replay:  {}", self.replay_of_file(settings).unwrap_or(by_seed)));
         lines.extend(kept_line);
         lines.extend(self.id_line(settings));
         Ok(self.message(seed, &lines))
@@ -90,12 +88,12 @@ impl FailedRun {
         printable(&text).replace('\n', "\n  ")
     }
 
-    /// Saves the run in the corpus, shrinks it and saves it again. Returns the line that names the file.
-    fn shrink_and_keep(&mut self, settings: &Settings, lines: &mut Vec<String>) -> String {
-        let mut finding = SavedRun::new(self.outcome.clone(), self.request.overrides.clone());
+    /// Saves the run in the corpus, and returns the line that names the file.
+    fn keep(&mut self, settings: &Settings) -> String {
+        let finding = SavedRun::new(self.outcome.clone(), self.request.overrides.clone());
         let path = finding.path_in(&settings.corpus);
-        let save = |finding: &SavedRun, rate| write_atomically(&path, &finding.text_with_rate(rate)?);
-        let mut saved = save(&finding, Reproduction::default());
+        let saved =
+            finding.text_with_rate(Reproduction::default()).and_then(|text| write_atomically(&path, &text));
         if self.outcome.verdict.is_failure() {
             // Report the failure at once, in case the test runner kills the test and its captured output is lost.
             let place = if saved.is_ok() { format!(", see {}", path.display()) } else { String::new() };
@@ -105,19 +103,6 @@ impl FailedRun {
                 "{story} fails with seed {seed}{place}; shrinking it\n  {}",
                 failure.trim_end()
             ));
-            match self.shrunk(settings) {
-                Ok((shrunk, rate)) => {
-                    finding = shrunk;
-                    saved = save(&finding, rate);
-                    self.outcome = finding.expected.clone().expect("a shrunk finding has its outcome");
-                    self.request = finding.request();
-                }
-                Err(_) => lines.push(format!(
-                    "This does not repeat: some code gets time, random numbers or an order from outside of the world. `{}` \
-                     finds where.{LIKELY_CAUSE}",
-                    report::command(&format!("determinism {}", self.outcome.reference()))
-                )),
-            }
         }
         let line = match saved {
             Ok(()) => format!("kept:    {}, which runs first from now on", path.display()),
@@ -127,68 +112,71 @@ impl FailedRun {
         line
     }
 
-    /// Returns the smallest run that still fails, and how often similar runs reproduce its failure.
-    fn shrunk(&self, settings: &Settings) -> Result<(SavedRun, Reproduction), CommandError> {
-        let progress = TestProgress::start(&self.request.story);
+    /// Shrinks the run if it `is_new`, and writes its HTML report. Returns lines for the test's failure message.
+    fn explain(&mut self, settings: &Settings, is_new: bool) -> Result<Vec<String>, CommandError> {
+        let file = self.kept.as_ref().map(|kept| kept.path.clone()).filter(|path| path.is_file());
+        let reference =
+            file.as_ref().map_or_else(|| self.outcome.reference(), |it| shell_word(&it.to_string_lossy()));
+        let time = if is_new && self.outcome.verdict.is_failure() {
+            settings.shrink
+        } else {
+            TimeBudget::Real(Duration::ZERO)
+        };
+        let workers = Workers::with(settings.limits);
         let budget = ShrinkBudget {
-            workers: Workers::with(settings.limits),
+            workers,
             budget: MAX_SHRINK_RUNS,
-            time: settings.shrink,
+            time,
             is_costly: false,
             keeps_many_delays: true,
         };
-        let shrunk = shrink(self.request.clone(), &[], &budget, &mut |size| progress.note(size.progress()))?;
-        // Shrinking minimises the faults, then the operations, then all else. `minimal` is how far it got.
-        let advice = if shrunk.minimal < Minimality::Operations {
-            "; not minimal yet, raise the setting `shrink`"
-        } else if shrunk.after.has_many_delays() {
-            "; the command `shrink` may remove delays"
-        } else {
-            ""
+        let page = report_folder().join(format!("{}.html", self.request.story.replace('/', ".")));
+        let (stories, request, progress) =
+            (&Catalog::default(), self.request.clone(), TestProgress::start(&self.request.story));
+        let job = FailureJob {
+            stories,
+            request,
+            focus: None,
+            budget,
+            finding: file,
+            reference: reference.clone(),
+            page: page.clone(),
         };
-        let summary = Some(format!("{}{advice}", shrunk.after));
-        Ok((SavedRun { summary, ..shrunk.finding }, shrunk.baseline))
-    }
-
-    /// Repeats the run with a trace and writes its HTML report. Returns lines for the test's failure message.
-    fn explain(&mut self, settings: &Settings, replay: &str) -> Result<Vec<String>, CommandError> {
-        let summary = self.kept.as_ref().and_then(|kept| kept.finding.summary.as_deref());
-        let mut lines = Vec::from_iter(summary.map(|summary| format!("shrunk to: {summary}")));
-        let folder = tempfile::tempdir()?;
-        let file = folder.path().join("trace.jsonl");
-        let follows = self.outcome.disputed_value.clone();
-        let traced =
-            RunRequest { trace: Some(file.clone()), follows, lists_faults: true, ..self.request.clone() };
-        let traced = settings.limits.pool(1).run_all(vec![traced])?.remove(0);
-        // Prefer the outcome of the traced run, since only that says where threads wait.
-        if traced.digest.is_some() && traced.digest == self.outcome.digest {
-            self.outcome = traced;
+        let handled = job.handle(&mut |size| progress.note(size.progress()))?;
+        let (mut lines, mut summary) =
+            (Vec::new(), self.kept.as_ref().and_then(|kept| kept.finding.summary.clone()));
+        match &handled.shrunk {
+            // Shrinking minimises the faults, then the operations, then all else.
+            Some(Ok((size, minimal))) if *minimal < Minimality::Operations => {
+                summary = Some(format!("{size}; not minimal yet, raise the setting `shrink`"));
+            }
+            Some(Ok((size, _))) if size.has_many_delays() => summary = Some(format!("{size}; the command `shrink` may remove delays")),
+            Some(Ok((size, _))) => summary = Some(size.to_string()),
+            Some(Err(_)) => lines.push(format!(
+                "This does not repeat: some code gets time, random numbers or an order from outside of the world. `{}` \
+                 finds where.{LIKELY_CAUSE}",
+                report::command(&format!("determinism {}", self.outcome.reference()))
+            )),
+            None => {}
         }
-        // A run that has ended its process has no trace.
-        let Ok(trace) = std::fs::read_to_string(file) else { return Ok(lines) };
-        // The argument by which commands find this run.
-        let reference = match &self.kept {
-            Some(kept) => shell_word(&kept.path.to_string_lossy()),
-            None => self.outcome.reference(),
-        };
-        let page = HtmlReport {
-            reference: Some(&reference),
-            trace: &trace,
-            outcome: Some(&self.outcome),
-            summary,
-            replay: Some(replay),
-            ..HtmlReport::default()
-        };
-        let excerpt = page.cause().unwrap_or_default();
-        lines.extend(excerpt.text.lines().map(|line| format!("  {line}")));
-        lines.extend(excerpt.debug(&reference).map(|words| format!("debug:   {}", report::command(&words))));
-        let path = report_folder().join(format!("{}.html", self.request.story.replace('/', ".")));
-        let written = page
-            .html()
-            .and_then(|html| write_atomically(&path, html.as_bytes()).map_err(|error| error.to_string()));
-        lines.push(match written {
-            Ok(()) => format!("report:  {}", link(&path)?),
-            Err(error) => format!("no HTML report in {}: {error}", path.display()),
+        // Prefer the outcome of the traced run, since only that says where threads wait.
+        let is_same = matches!(handled.shrunk, Some(Ok(_))) || handled.outcome.digest == self.outcome.digest;
+        if is_same && !handled.outcome.failures.is_empty() {
+            self.outcome = handled.outcome;
+        }
+
+        lines.extend(report::file_system_line(&self.outcome));
+        lines.extend(report::disk_error_lines(&self.outcome));
+        lines.extend(summary.map(|summary| format!("shrunk to: {summary}")));
+        lines.extend(
+            handled.excerpt.text.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()),
+        );
+        lines.extend(
+            handled.excerpt.debug(&reference).map(|words| format!("debug:   {}", report::command(&words))),
+        );
+        lines.push(match handled.page {
+            Ok(()) => format!("report:  {}", link(&page)?),
+            Err(error) => format!("no HTML report in {}: {error}", page.display()),
         });
         Ok(lines)
     }

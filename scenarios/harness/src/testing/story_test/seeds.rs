@@ -1,24 +1,24 @@
 //! Runs a `#[stormglass::story]` test: first its corpus, the findings that earlier failures have left, then its seeds.
 
-use std::collections::BTreeMap;
+use std::cell::Cell;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
+use anstream::adapter::strip_str;
 use stormglass_checker::Sort;
-use stormglass_sim::Seed;
 
 use super::failure::{CorpusFinding, FailedRun};
 use super::progress::TestProgress;
 use super::{Settings, profile, registry, story_name};
-use crate::campaign::tally::rehearsal::{self, RehearsalSummary};
 use crate::campaign::{
-    FixStatus, KnownFailures, Pool, RunRequest, SEARCH_TIME, SavedRun, Schedules, StoryTally,
+    Campaign, CampaignEvent, CampaignPlan, FixStatus, KnownFailures, Pool, SEARCH_TIME, SavedRun,
     continue_past_known, cores, stored_rate, verify,
 };
-use crate::outcome::RunResult;
+use crate::report;
 use crate::story::Story;
+use crate::support::ci_log::inert;
 use crate::support::{CommandError, Stopwatch, print_note, printable};
 use crate::testing::seeds::{Seeds, is_replay};
 use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
@@ -45,39 +45,44 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     for kept in &mut corpus {
         continue_past_known(&mut kept.finding, &known);
     }
-
-    // The findings that no longer fail although this same build saved them, each with the likely cause.
-    let mut unexplained = BTreeMap::new();
-    let mut compare = |request: &RunRequest, outcome: &RunResult| {
-        let CorpusFinding { path, finding } = &corpus[request.tag];
-        unexplained.extend(finding.why_unexplained(path, outcome).map(|why| (path.clone(), why)));
-    };
-    let replays = corpus.iter().map(|kept| kept.finding.request());
-    if let Some(mut failure) = first_failure(&mut pool, replays, &mut compare)? {
-        failure.kept = Some(corpus.swap_remove(failure.request.tag));
-        return Ok(TestResult::Fails(failure));
-    }
-
-    // After a code change, a finding's original seed may still fail although its shrunk run passes.
-    let seeds = corpus.iter().map(|kept| kept.finding.seed).chain(seeds(settings));
-    let mut tally = StoryTally::new(story);
-    if rehearsal::is_possible(story) && !is_replay() {
-        rehearse(story, &mut pool, &mut tally)?;
-    }
-    let progress = TestProgress::start(story.name());
-    if !tally.cannot_work() {
-        let requests = seeds.map(|seed| Schedules::default().request(story, seed, None));
-        let mut count = |_: &RunRequest, outcome: &RunResult| {
-            tally.count(outcome);
-            progress.note(format_args!("{} seeds so far", tally.runs));
-        };
-        if let Some(failure) = first_failure(&mut pool, requests, &mut count)? {
-            // Show warnings on failure too: one may report a caught panic that caused the failure.
-            if crate::run::unsupported::reason(&failure.outcome).is_none() {
-                print_summary(&conclude(tally, &known), story, began.elapsed());
-            }
-            return Ok(TestResult::Fails(failure));
+    // A finding that no longer fails although this same build saved it, with the likely cause.
+    let mut unexplained = None;
+    let replays = pool.run_all(corpus.iter().map(|kept| kept.finding.request()).collect())?;
+    for (kept @ CorpusFinding { path, finding }, outcome) in corpus.iter().zip(replays) {
+        if fails_test(&outcome) {
+            let failure = FailedRun { request: finding.request(), outcome, kept: Some(kept.clone()) };
+            return Ok(TestResult::Fails(Box::new(failure)));
         }
+        unexplained = unexplained.or_else(|| Some((path, finding.why_unexplained(path, &outcome)?)));
+    }
+
+    let mut campaign = Campaign::in_memory(plan(settings, &corpus), story, None);
+    if !is_replay()
+        && let [rehearsal] = &campaign.rehearse(&mut pool, &known, report::titles)?[..]
+        && (std::env::var_os(SHOW_REHEARSAL).is_some() || campaign.tally().needs_rehearsal())
+    {
+        print!("{}", strip_str(&inert(&report::transcript(rehearsal))));
+    }
+    let (progress, cpu_seconds) = (TestProgress::start(story.name()), pool.cpu_seconds());
+    let (has_failed, mut first) = (Cell::new(false), None::<FailedRun>);
+    campaign.run(&mut pool, &known, &has_failed, &mut |event| {
+        let CampaignEvent::Counted(request, outcome, tallies) = event else { return Ok(()) };
+        profile::suggest_if_slow(cpu_seconds.get());
+        progress.note(format_args!("{} seeds so far", tallies[0].runs));
+        // The earliest seed that fails is reported, whatever the number of workers.
+        if fails_test(outcome) && first.as_ref().is_none_or(|first| request.tag < first.request.tag) {
+            first = Some(FailedRun { request: request.clone(), outcome: outcome.clone(), kept: None });
+            has_failed.set(true);
+        }
+        Ok(())
+    })?;
+    let tally = campaign.tally().clone();
+    if let Some(failure) = first {
+        // Show warnings on failure too: one may report a caught panic that caused the failure.
+        if crate::run::unsupported::reason(&failure.outcome).is_none() {
+            print_summary(&conclude(tally, &known), story, began.elapsed());
+        }
+        return Ok(TestResult::Fails(Box::new(failure)));
     }
 
     for kept in corpus.iter().filter(|kept| kept.finding.is_of_system_failure()) {
@@ -85,28 +90,13 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
             return Ok(TestResult::Fails(Box::new(failure)));
         }
     }
-    if let Some((path, why)) = unexplained.pop_first() {
+    if let Some((path, why)) = unexplained {
         let advice = "restore what differs, or delete the file if the difference is the fix";
         return Ok(TestResult::Undecided(format!("{}: {why}\n  {advice}", path.display())));
     }
     let result = conclude(tally, &known);
     print_summary(&result, story, began.elapsed());
     Ok(why_undecided(&result).map_or(TestResult::Holds, TestResult::Undecided))
-}
-
-/// Runs the story without faults. Prints that run if the user has asked for it, or if it keeps the test from passing.
-fn rehearse(story: &Story, pool: &mut Pool, tally: &mut StoryTally) -> Result<(), CommandError> {
-    let outcome = pool.run_all(vec![rehearsal::request(story)])?.remove(0);
-    tally.rehearsal = RehearsalSummary::of(&outcome, crate::report::titles);
-    if std::env::var_os(SHOW_REHEARSAL).is_some() || tally.needs_rehearsal() {
-        print!(
-            "{}",
-            anstream::adapter::strip_str(&crate::support::ci_log::inert(&crate::report::transcript(
-                &outcome
-            )))
-        );
-    }
-    Ok(())
 }
 
 /// Checks that a finding is fixed. Its replay is not enough, since it gives another run after a code change.
@@ -130,38 +120,15 @@ fn try_similar_runs(
     Ok(Some(FailedRun { request: failed.request(), outcome: outcome.clone(), kept: None }))
 }
 
-/// Returns the seeds of a test. With the setting `time`, they end that long after the first.
-fn seeds(settings: &Settings) -> impl Iterator<Item = u64> {
+/// Returns the seeds of a test. After a code change, the original seed of a finding may still fail although its shrunk
+/// run passes, so these come first.
+fn plan(settings: &Settings, corpus: &[CorpusFinding]) -> CampaignPlan {
     let count = settings.max_seeds();
     let seeds = settings.from.map_or_else(|| Seeds::fresh(count), |from| Seeds::counted(from, count));
-    let mut since_first: Option<Stopwatch> = None;
-    let has_time = move |_: &Seed| {
-        let Some(clock) = since_first else {
-            since_first = Some(Stopwatch::start());
-            return true;
-        };
-        settings.time.is_none_or(|time| clock.elapsed() < time)
-    };
-    seeds.or_from_environment().iter().take_while(has_time).map(|Seed(seed)| seed)
-}
-
-/// Returns the failing request with the lowest index, regardless of the number of workers. Its tag is that index.
-fn first_failure(
-    pool: &mut Pool,
-    requests: impl Iterator<Item = RunRequest>,
-    on_result: &mut dyn FnMut(&RunRequest, &RunResult),
-) -> Result<Option<Box<FailedRun>>, CommandError> {
-    let mut first: Option<Box<FailedRun>> = None;
-    let cpu_seconds = pool.cpu_seconds();
-    pool.run_until(requests, &mut |request, outcome| {
-        profile::suggest_if_slow(cpu_seconds.get());
-        on_result(request, &outcome);
-        if fails_test(&outcome) && first.as_ref().is_none_or(|first| request.tag < first.request.tag) {
-            first = Some(Box::new(FailedRun { request: request.clone(), outcome, kept: None }));
-        }
-        first.is_some()
-    })?;
-    Ok(first)
+    let Seeds { from, count } = seeds.or_from_environment();
+    let time_ms = settings.time.map(|time| time.as_millis().try_into().unwrap_or(u64::MAX));
+    let first_seeds = corpus.iter().map(|kept| kept.finding.seed).collect();
+    CampaignPlan { from, seeds: Some(count), first_seeds, time_ms, ..CampaignPlan::default() }
 }
 
 /// Reads the findings of a story from a folder that all tests share. Warns of files that are damaged or of no test.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{KnownFailures, Limits, Schedules, TimeBudget};
+use crate::story::Story;
 use crate::story::rules::{NO_WORKERS, StoryRules};
-use crate::story::{Story, ThreadPolicy};
 use crate::support::{date, duration};
 
 /// The number of seeds of a test that sets neither `seeds` nor `time`.
@@ -213,7 +213,7 @@ impl Settings {
         if matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo)) {
             story = story.keeps_fair_schedule();
         }
-        story.with_threads(if self.native { ThreadPolicy::Never } else { ThreadPolicy::AfterTrial })
+        story.of_test(self.native)
     }
 }
 

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use super::{LocalCandidates, check, search};
 use crate::campaign::RunRequest;
 use crate::diagnosis::shrink::CandidateCost;
-use crate::run::{ExecutionMode, on_fresh_thread};
+use crate::run;
 use crate::story::lies::Lies;
 use crate::{Stage, Story};
 
@@ -44,7 +44,7 @@ async fn answers(stage: Stage) {
 }
 
 fn is_failing(story: &Story, request: &RunRequest) -> bool {
-    on_fresh_thread(story, request, ExecutionMode::Tasks, None).attempt.outcome.verdict.is_failure()
+    run::once(story, request, None).verdict.is_failure()
 }
 
 /// A persistent lie counts once, however often the server repeats it in the first run.

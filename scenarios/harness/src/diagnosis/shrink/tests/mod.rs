@@ -20,7 +20,7 @@ use super::part::{RunPart, is_independent};
 use super::{CandidateCost, Minimality, RunSize, ShrinkResult, search};
 use crate::campaign::RunRequest;
 use crate::outcome::{RunResult, Verdict};
-use crate::run::{ExecutionMode, on_fresh_thread};
+use crate::run;
 use crate::support::CommandError;
 use crate::{Stage, Story};
 
@@ -72,11 +72,7 @@ struct LocalCandidates {
 impl LocalCandidates {
     /// Creates the candidates for the failure of this request.
     fn new(story: Story, request: RunRequest) -> LocalCandidates {
-        let Ok(failure) =
-            ShrinkGoal::of(&on_fresh_thread(&story, &request, ExecutionMode::Tasks, None).attempt.outcome)
-        else {
-            panic!("it fails")
-        };
+        let Ok(failure) = ShrinkGoal::of(&run::once(&story, &request, None)) else { panic!("it fails") };
         LocalCandidates {
             story,
             request,
@@ -95,8 +91,8 @@ impl LocalCandidates {
         let decisions: Arc<Mutex<Vec<Decision>>> = Arc::default();
         let received = decisions.clone();
         let listener = DecisionListener::new(move |decision| received.lock().unwrap().push(decision.clone()));
-        let completed = on_fresh_thread(&self.story, &request, ExecutionMode::Tasks, Some(listener));
-        (completed.attempt.outcome, std::mem::take(&mut decisions.lock().unwrap()))
+        let completed = run::once(&self.story, &request, Some(listener));
+        (completed, std::mem::take(&mut decisions.lock().unwrap()))
     }
 }
 
@@ -235,15 +231,11 @@ fn the_result_has_the_same_failure_and_nothing_unnecessary() {
 #[test]
 fn a_run_with_a_redraw_is_reduced_as_far() {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let Ok(failure) =
-        ShrinkGoal::of(&on_fresh_thread(&story, &request(), ExecutionMode::Tasks, None).attempt.outcome)
-    else {
-        panic!("it fails")
-    };
+    let Ok(failure) = ShrinkGoal::of(&run::once(&story, &request(), None)) else { panic!("it fails") };
     let redrawn = |salt| Overrides { redraws: vec![Redraw { after: 9, salt }], ..Overrides::default() };
     let fails = |salt: &u64| {
         let request = RunRequest { overrides: redrawn(*salt), ..request() };
-        failure.matches(&on_fresh_thread(&story, &request, ExecutionMode::Tasks, None).attempt.outcome)
+        failure.matches(&run::once(&story, &request, None))
     };
     for salt in (0..).filter(fails).take(5) {
         let (mut here, shrunk) = shrink_from(ShrinkerBug::None, redrawn(salt));

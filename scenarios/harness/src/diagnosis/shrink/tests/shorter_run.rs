@@ -11,7 +11,7 @@ use super::super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{LocalCandidates, MAX_EVENTS, ShrinkGoal, first_task, request};
 use crate::campaign::RunRequest;
 use crate::outcome::{Verdict, Violation};
-use crate::run::{ExecutionMode, on_fresh_thread};
+use crate::run;
 use crate::{Stage, Story};
 
 /// Every choice of the schedule changes everything after it. One in thirty runs fails.
@@ -86,7 +86,7 @@ fn a_run_that_was_cut_off_does_not_count_as_shorter() {
     let story = Story::new("test/checked", "c", checked_at_end);
     let request =
         |seed| RunRequest { story: "test/checked".into(), seed, max_events: Some(MAX_EVENTS), ..request() };
-    let ran = |seed: u64| on_fresh_thread(&story, &request(seed), ExecutionMode::Tasks, None).attempt.outcome;
+    let ran = |seed: u64| run::once(&story, &request(seed), None);
     let seed = (0..).find(|seed| ShrinkGoal::of(&ran(*seed)).is_ok()).unwrap();
     let mut here = LocalCandidates::new(story.clone(), request(seed));
     let progress = &mut |_: &_| ();

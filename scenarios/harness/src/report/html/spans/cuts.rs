@@ -75,7 +75,7 @@ impl CutLinks {
 }
 
 /// Returns the node with the most of these links; the first on a tie.
-pub(super) fn most_affected(links: &[Link]) -> Option<usize> {
+fn most_affected(links: &[Link]) -> Option<usize> {
     let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
     for (from, to) in links {
         *counts.entry(*from).or_default() += 1;
@@ -135,7 +135,7 @@ mod tests {
         ];
         let text = lines.join("\n");
         let trace = Trace::read(&text).unwrap();
-        let spans = crate::report::html::spans::spans(&trace, None);
+        let spans = crate::report::html::spans::spans(&trace);
         let spans: Vec<_> = spans.iter().map(|span| (&*span.text, span.first, span.last)).collect();
         assert_eq!(spans, [("is cut off from a and c", 0, Some(5)), ("does not hear c", 4, None)]);
     }

@@ -13,7 +13,6 @@ use self::injected::{add_ends_of_notes, injected_partitions};
 use super::trace::EventDetail;
 use super::words::{clock_fault, cut, disk_fault, first_word};
 use super::{EventKind, Trace};
-use crate::outcome::RunResult;
 use crate::report::with_aliases;
 use crate::story::context::evidence::for_reports::LEADER;
 
@@ -107,11 +106,9 @@ impl Span {
     }
 }
 
-/// Returns all spans of a run, in the order in which they began. The injector's log, in `outcome`, adds the faults that
-/// the trace does not describe fully.
-pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span> {
-    let injected = outcome.map_or(&[][..], |run| &run.faults);
-    let partitions = injected_partitions(trace, injected);
+/// Returns all spans of a run, in the order in which they began.
+pub(super) fn spans(trace: &Trace<'_>) -> Vec<Span> {
+    let partitions = injected_partitions(trace);
     let mut reader = SpanReader { trace, spans: Vec::new(), open: BTreeMap::new(), state_names: Vec::new() };
     let mut cuts = CutLinks::default();
     for (index, event) in trace.events.iter().enumerate() {
@@ -127,7 +124,7 @@ pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span>
         }
     }
     let mut spans = reader.spans;
-    add_ends_of_notes(trace, injected, &mut spans);
+    add_ends_of_notes(trace, &mut spans);
     spans.extend(partitions.spans);
     spans.extend(cuts.spans(trace));
     spans.order_by_key(|span| span.first);
@@ -310,7 +307,7 @@ mod tests {
     fn a_crash_with_a_power_loss_is_one_fault() {
         let text = r#"{"id":1,"at":5,"node":"a","event":"node","what":"crash"}
 {"id":2,"at":5,"node":"a","event":"node","what":"power off"}"#;
-        let spans = spans(&Trace::read(text).unwrap(), None);
+        let spans = spans(&Trace::read(text).unwrap());
         assert_eq!(spans.iter().map(|span| &*span.text).collect::<Vec<_>>(), ["loses power"]);
     }
 
@@ -327,7 +324,7 @@ mod tests {
 {"id":6,"at":8,"node":"a","event":"link","what":"cut","to":"c"}
 {"id":7,"at":9,"node":"a","event":"link","what":"mend","to":"c"}"#;
         let trace = Trace::read(text).unwrap();
-        let spans = spans(&trace, None);
+        let spans = spans(&trace);
         let spans: Vec<_> = spans.iter().map(|span| (&*span.text, span.first, span.last)).collect();
         assert_eq!(
             spans,

@@ -12,7 +12,7 @@ impl RunEvidence {
         RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.examination.rehearsal)
     }
 
-    /// Returns what `run/passes/mod.rs` has to decide. Release the borrow before any other call.
+    /// Returns what the runner has to decide. Release the borrow before any other call.
     pub(crate) fn suspicions(&self) -> RefMut<'_, Suspicions> {
         RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.examination.suspicions)
     }
@@ -59,8 +59,8 @@ impl RunEvidence {
         self.note(warning);
     }
 
-    /// Notes that a fault struck while a setup client ran.
-    pub fn note_disturbed_setup(&self) {
-        self.suspicions().has_disturbed_setup = true;
+    /// Notes that the setup has failed during faults, and again after them.
+    pub fn note_failed_setup(&self) {
+        self.suspicions().has_failed_setup = true;
     }
 }

@@ -178,7 +178,7 @@ impl RunEvidence {
     /// Notes which programs have run on which nodes.
     pub(crate) fn note_executed(&self, usage: &[Usage]) {
         self.facts().executed = usage.to_vec();
-        if self.setup.pass.rehearsal.is_some() {
+        if self.setup.rehearsal.is_some() {
             let paths = &mut self.rehearsal().executed;
             paths.extend(usage.iter().map(|used| used.program.clone()));
             paths.sort();
