@@ -141,7 +141,7 @@ impl Campaign {
                 let run = AssignedRun { tag: request.tag, story: request.tag % stories.len(), worker };
                 !has_deadline || budget.borrow_mut().admit(run, timer.read())
             })?;
-            // A batch is small beside the runs so far, so that an early failure ends the campaign early.
+            // A batch is small compared with the runs so far, so that an early failure ends the campaign early.
             let done = campaign.borrow().done() - done_before;
             let size = ((BATCH_SECONDS * done as f64 / (cpu_seconds.get() - seconds_before)) as u64)
                 .min(done / 8) as usize;

@@ -55,7 +55,7 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// differ from one test run to the next. They also do if `check` is called on a thread that is neither the test's nor
 /// the main thread. Files and other static variables are not compared, so let `test` capture an input that varies.
 ///
-/// Nodes cannot change the host. [`guard`](guard#the-host) says what the test itself may change.
+/// Nodes cannot change the host. [`guard`](stormglass_sim::guard#the-host) says what the test itself may change.
 ///
 /// The rules are those of any [`Story`]: a caught panic, an error of a main function or an unfinished client fails the
 /// seed. A native node on which `test` calls [`World::spawn_on`] need not finish. To declare another exception,
