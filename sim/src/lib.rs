@@ -187,7 +187,7 @@ pub mod chance {
 #[doc(hidden)]
 pub mod activity {
     pub use crate::engine::activity::{Activity, Cost, Operations, Phase, count_operation};
-    pub use crate::engine::caught::CaughtPanic;
+    pub use crate::engine::caught::{CaughtPanic, is_programming_panic};
     pub use crate::engine::events::{
         Action, DiskOperation, Event, LineListener, LogLevel, Occurrence, include_native_nodes, next_event,
         next_event_down_to, on_line,
@@ -198,6 +198,7 @@ pub mod activity {
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
     pub use crate::engine::repeated_lines::RepeatedLine;
     pub use crate::engine::rules::SimulatorRules;
+    pub use crate::model::disk::{FirstCopy, WriteLog};
 }
 
 /// Coverage of a run: the states and messages that followed each other. `Config::coverage` puts it into the outcome.

@@ -158,6 +158,9 @@ pub(super) fn all_reads(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), 
         run.undecided("no read succeeded");
         return Ok(());
     };
+    // A client may repeat its final read until its replica has caught up.
+    let mut last_reads = std::collections::BTreeMap::new();
+    reads.iter().filter(|read| read.is_final).for_each(|read| _ = last_reads.insert(read.client, read.index));
     let (mut stable, mut stale) = (0, Vec::new());
     for member in &members {
         if member.present != Some(reads.len() - 1) {
@@ -171,7 +174,7 @@ pub(super) fn all_reads(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), 
         let Some(read) = member.absent.map(|number| reads[number]) else { continue };
         let Some(known) = member.known_before(read) else { continue };
         stale.push((member, known, read));
-        if read.is_final {
+        if last_reads.get(&read.client) == Some(&read.index) {
             member.missed(run, Kind::Diverged, known, read, "; a later read has it");
         }
     }

@@ -107,12 +107,15 @@ impl Workload {
         match self {
             Workload::Echo => &[Kind::WrongEcho, Kind::Unanswered],
             Workload::UniqueIds => &[Kind::Duplicated],
-            Workload::Broadcast | Workload::GSet => &[Kind::Lost],
-            Workload::SetFull => &[Kind::Lost, Kind::Duplicated],
-            Workload::Set => &[Kind::Lost, Kind::Unseen, Kind::Unexpected],
-            Workload::GCounter | Workload::PnCounter | Workload::TotalQueue => {
-                &[Kind::Lost, Kind::Unexpected]
+            Workload::Broadcast | Workload::GSet => {
+                &[Kind::Lost, Kind::Unexpected, Kind::AbortedRead, Kind::Diverged]
             }
+            Workload::SetFull => {
+                &[Kind::Lost, Kind::Duplicated, Kind::Unexpected, Kind::AbortedRead, Kind::Diverged]
+            }
+            Workload::Set => &[Kind::Lost, Kind::Unseen, Kind::Unexpected, Kind::AbortedRead],
+            Workload::TotalQueue => &[Kind::Lost, Kind::Unexpected, Kind::AbortedRead],
+            Workload::GCounter | Workload::PnCounter => &[Kind::Lost, Kind::Unexpected],
             Workload::Counter => &[Kind::Stale, Kind::Unexpected],
             Workload::LinKv => &[Kind::NotLinearizable],
             Workload::TxnListAppend | Workload::TxnRwRegister => &[Kind::NotIsolated],
@@ -131,14 +134,24 @@ impl Workload {
         }
     }
 
-    /// Returns the anomalies that are reported, and are no violation for Maelstrom or Jepsen.
+    /// Returns those of the forbidden anomalies that the checkers of Jepsen and Maelstrom accept. To get their verdicts,
+    /// list these in [`Settings::allowed`](super::Settings::allowed).
+    pub fn forbids_beyond_jepsen(self) -> &'static [Kind] {
+        match self {
+            Workload::Broadcast | Workload::GSet | Workload::SetFull => {
+                &[Kind::Unexpected, Kind::AbortedRead, Kind::Diverged]
+            }
+            Workload::Set | Workload::TotalQueue => &[Kind::AbortedRead],
+            _ => &[],
+        }
+    }
+
+    /// Returns the anomalies that are reported, and are no violation.
     pub fn allows(self) -> &'static [Kind] {
         match self {
-            Workload::Broadcast | Workload::GSet => {
-                &[Kind::Duplicated, Kind::Unexpected, Kind::AbortedRead, Kind::Diverged, Kind::Stale]
-            }
-            Workload::SetFull => &[Kind::Unexpected, Kind::AbortedRead, Kind::Diverged, Kind::Stale],
-            Workload::Set | Workload::TotalQueue => &[Kind::Duplicated, Kind::AbortedRead],
+            Workload::Broadcast | Workload::GSet => &[Kind::Duplicated, Kind::Stale],
+            Workload::SetFull => &[Kind::Stale],
+            Workload::Set | Workload::TotalQueue => &[Kind::Duplicated],
             Workload::GCounter | Workload::PnCounter => &[Kind::Diverged, Kind::NoRead],
             Workload::Counter | Workload::Bank | Workload::LongFork => &[Kind::NoRead],
             Workload::Kafka => &[Kind::JumpAfterEmptyPoll, Kind::Unseen],

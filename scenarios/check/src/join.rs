@@ -8,6 +8,7 @@ use std::rc::Rc;
 
 use serde::Serialize;
 use stormglass_checker::format::join::{Part, join};
+use stormglass_harness::internal::Remark;
 
 use super::objects::NAMED;
 use super::recording::ignored_evidence;
@@ -109,12 +110,8 @@ impl CheckSpec {
         let parts: Vec<Part> =
             inputs.iter().map(|input| self.part(input, usize::MAX)).collect::<Result<_, _>>()?;
         let empty = inputs.iter().zip(&parts).filter(|(_, part)| part.is_empty());
-        let empty = Vec::from_iter(empty.map(|(input, _)| {
-            format!(
-                "{} has no operation; if its export failed, the history is incomplete",
-                input.name().escape_debug()
-            )
-        }));
+        let empty = empty.map(|(input, _)| input.name().escape_debug().to_string());
+        let empty = Vec::from_iter(empty.map(|file| Remark::EmptyPart { file: &file }.to_string()));
         let ignored =
             Vec::from_iter(inputs.iter().filter_map(|it| ignored_evidence(it.name(), it.open().ok()?)));
         let joined =

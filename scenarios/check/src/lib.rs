@@ -52,6 +52,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use stormglass_checker::workloads::Kind;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::history::{AnomalyClass, BuiltIn, Level, ModelName};
 use stormglass_harness::internal::{
@@ -88,6 +89,9 @@ pub struct Check {
     /// Check the files as parts of one history, which share a clock
     #[arg(long, conflicts_with = "follow", help_heading = help::INPUT)]
     join: bool,
+    /// Check each file by itself, even if they look like parts of one history
+    #[arg(long, conflicts_with = "join", help_heading = help::INPUT, hide_short_help = true)]
+    separately: bool,
     /// Check standard input as it grows, up to the first violation
     #[arg(long, help_heading = help::INPUT)]
     follow: bool,
@@ -120,6 +124,11 @@ impl Check {
                 "--html shows one history; give one FILE, or one run of a store, or add --join",
             ));
         }
+        if are_separate && !self.separately && self.spec.look_like_parts(&histories) {
+            return Err(CommandError::usage(
+                "these files seem to be parts of one history; add --join, or --separately if they are not",
+            ));
+        }
         let mut worst = Outcome::Checked(Verdict::Holds);
         let mut json = Vec::new();
         let mut cases = Vec::new();
@@ -135,12 +144,6 @@ impl Check {
             worst = worst.max(result.outcome);
             json.extend(result.json.take());
             cases.push(result.into_case(start.elapsed()));
-        }
-        if are_separate && self.spec.look_like_parts(&histories) {
-            print_note(
-                "these files were checked separately, but they seem to be parts of one history\n  \
-                 If they are, the verdicts mean nothing: add --join",
-            );
         }
         if self.json {
             print_json_text(&format!("[{}]", json.join(",")))?;
@@ -226,6 +229,9 @@ impl Check {
             }),
         };
         let mut result = spec.with_workload(result);
+        if !spec.rules.allow.contains(&Kind::NoRead) {
+            result.require_evidence();
+        }
         let is_default = spec.level() == Level::StrictSerializable
             && self.spec.level.is_none()
             && test.levels.is_empty()

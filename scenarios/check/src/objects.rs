@@ -11,6 +11,7 @@ use stormglass_checker::models::versioned_kv;
 use stormglass_checker::{
     self as checker, Budget, CheckResult, Clock, CollectByInsert, Explainer, Progress, Refined, Why,
 };
+use stormglass_harness::internal::Remark;
 use stormglass_harness::internal::history::IndexedOp;
 
 use super::Level;
@@ -21,6 +22,7 @@ use super::result::{FileResult, Outcome, count};
 use super::source::{Content, with_line};
 use super::stage::{OpenKeys, Stage};
 use super::supervisor::{Message, tell};
+use super::weakness::Weakness;
 use super::{
     AnyModel, CheckError, CheckSpec, FailedCas, ModelName, Source, Verdict, convergence, earlier_state,
     hints, initial, page, sessions,
@@ -100,8 +102,7 @@ impl CheckSpec {
         let size = count("operation", number, unknown);
         self.report_read(number, unknown, &size);
         let model = if has_success { self.opened(model, &recorded.operations)? } else { model };
-        let warning =
-            super::weakness::warning(&model, &recorded.operations).filter(|_| level.asks_for_time());
+        let weakness = Weakness::of(&model, &recorded.operations, level.asks_for_time());
         if let Some(state) = self.initial.as_ref().filter(|_| has_success && !self.model.has_own_state()) {
             initial::add(state, &model, self.model, &mut recorded.operations, &mut imported.clients)
                 .map_err(CheckError::Initial)?;
@@ -140,8 +141,9 @@ impl CheckSpec {
         result.remark = format!("{size}{}", result.remark);
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
-        if result.outcome == Outcome::Checked(Verdict::Holds) {
-            result.remarks.extend(warning.map(str::to_owned));
+        result.missing_evidence = weakness.as_ref().and_then(Weakness::missing_evidence).map(str::to_owned);
+        if let (Some(Weakness::AllOverlap), Outcome::Checked(Verdict::Holds)) = (weakness, result.outcome) {
+            result.remarks.push(format!("warning: {}", Remark::AllOverlap));
         }
         result.format = Some(imported.history.format.to_string());
         result.page =

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use owo_colors::OwoColorize;
 use serde::{Deserialize, Serialize};
 use stormglass_checker::{Counterexample, Why};
-use stormglass_harness::internal::{history, wrapped};
+use stormglass_harness::internal::{Remark, history, wrapped};
 
 use super::Level;
 use super::objects::WIDTH;
@@ -45,6 +45,9 @@ pub(super) struct FileResult {
     /// What the user should know about how the file was read, and what might explain a violation.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) remarks: Vec<String>,
+    /// Why the history could not have shown a violation. Simulated runs have rules of their own for that.
+    #[serde(skip)]
+    pub(super) missing_evidence: Option<String>,
     /// The outcomes at each address of a recording.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) addresses: Vec<super::recording::Outcomes>,
@@ -211,6 +214,7 @@ impl FileResult {
             remark: String::new(),
             sentence: None,
             remarks: Vec::new(),
+            missing_evidence: None,
             addresses: Vec::new(),
             key: None,
             contradiction: Vec::new(),
@@ -237,6 +241,14 @@ impl FileResult {
         }
     }
 
+    /// Turns the pass of a history that could not have failed into an undecided result.
+    pub(super) fn require_evidence(&mut self) {
+        if let (Some(why), Outcome::Checked(Verdict::Holds)) = (self.missing_evidence.take(), self.outcome) {
+            (self.verdict, self.outcome) = ("undecided", Outcome::Checked(Verdict::Undecided));
+            self.sentence = Some(format!("{why}\nif that is intended, add --allow no-read"));
+        }
+    }
+
     /// Warns that times were too coarse. That can hide a violation, and never causes one.
     pub(super) fn warn_of_coarse_times(&mut self, instants: usize) {
         self.coarse_instants = instants;
@@ -246,9 +258,7 @@ impl FileResult {
                 true => "the order that was found keeps that of each client",
                 false => "a violation there may be missed",
             };
-            self.sentence = Some(format!(
-                "times are too coarse to order the operations of several clients at {times}: {consequence}"
-            ));
+            self.sentence = Some(Remark::CoarseTimes { instants: &times, consequence }.to_string());
         }
     }
 

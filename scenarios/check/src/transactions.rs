@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use stormglass_checker::CollectByInsert;
 use stormglass_checker::format::Imported;
-use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status, Verdict, Why, check_from};
+use stormglass_checker::transactions::{
+    self, Dependency, Keys, Op, Recorded, Status, Verdict, Why, check_from,
+};
 
 use super::Level;
 use super::initial_reads::Problem;
@@ -36,6 +38,8 @@ impl CheckSpec {
             ));
         }
         let has_commit = history.iter().any(|it| it.status == Status::Ok && !it.ops.is_empty());
+        let is_read = |op: &Op| !matches!(op, Op::Append { .. } | Op::Write { .. });
+        let has_read = history.iter().any(|it| it.status == Status::Ok && it.ops.iter().any(is_read));
         let unknown = history.iter().filter(|transaction| transaction.status == Status::Unknown).count();
         let size = count("transaction", number, unknown);
         self.report_read(number, unknown, &size);
@@ -71,6 +75,7 @@ impl CheckSpec {
         result.remark = format!("{size}{}", result.remark);
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
+        result.missing_evidence = (!has_read).then(|| super::weakness::NO_READ.to_owned());
         result.format = Some(imported.history.format.to_string());
         result.page =
             drawn.map(|operations| self.page(level, imported.history.timed, operations, &imported.nemesis));

@@ -1,36 +1,88 @@
-//! Warns about passing histories that are too weak to reveal most violations.
+//! Recognises the passing histories that could not have shown a violation. They are undecided.
 
 use std::collections::BTreeSet;
 
+use stormglass_checker::models::{append_list, bank, cas_register, counter, kv, queue, register, set};
 use stormglass_checker::{Model, Operation};
 
-/// A history with fewer completed operations than this gets no warning, because it may look weak by
-/// chance.
+use super::any_model::{AnyModel, Input, Output};
+
+/// The times of a history with fewer completed operations than this may look wrong by chance.
 const MIN_ANSWERS: usize = 10;
 
-/// Returns a warning if the way in which a history was recorded would hide most violations.
-pub(super) fn warning<M: Model>(
-    model: &M,
-    history: &[Operation<M::Input, M::Output>],
-) -> Option<&'static str> {
-    let answered = || history.iter().filter(|operation| operation.returned.is_some());
-    answered().nth(MIN_ANSWERS - 1)?;
-    let first_return = answered().filter_map(|operation| Some(operation.returned.as_ref()?.at)).min()?;
-    if answered().all(|operation| operation.call < first_return) {
-        return Some(
-            "warning: all operations overlap, so stale reads cannot show; check that calls and returns use the same clock and unit",
-        );
-    }
-    let (mut read, mut written) = (BTreeSet::new(), BTreeSet::new());
-    for operation in answered() {
-        let key = model.key(&operation.input);
-        let keys =
-            if model.read_only(&operation.input, operation.output()) { &mut read } else { &mut written };
-        keys.insert(key);
-        if read.contains(&key) && written.contains(&key) {
-            return None;
+/// If every return is this many times its call, they have different units. Adjacent units differ by 1,000.
+const UNIT_FACTOR: u64 = 500;
+
+pub(super) const NO_READ: &str = "no read was answered, so nothing was checked";
+
+pub(super) enum Weakness {
+    NoRead,
+    WrittenKeysUnread,
+    MixedUnits,
+    /// A correct recording can look like this too, so it only gets a warning.
+    AllOverlap,
+}
+
+impl Weakness {
+    /// Examines a history. Its times matter only if it `is_timed`.
+    pub(super) fn of(model: &AnyModel, history: &[Operation<Input, Output>], is_timed: bool) -> Option<Self> {
+        let answered =
+            || history.iter().filter_map(|operation| Some((operation, operation.returned.as_ref()?)));
+        let (mut read, mut written) = (BTreeSet::new(), BTreeSet::new());
+        for (operation, reply) in answered() {
+            let key = model.key(&operation.input);
+            read.extend((!is_bare(&reply.output)).then_some(key));
+            written.extend((!model.read_only(&operation.input, Some(&reply.output))).then_some(key));
+            if read.contains(&key) && written.contains(&key) {
+                break;
+            }
+        }
+        if read.is_empty() {
+            return Some(Self::NoRead);
+        } else if !written.is_empty() && read.is_disjoint(&written) {
+            return Some(Self::WrittenKeysUnread);
+        }
+        answered().nth(MIN_ANSWERS - 1).filter(|_| is_timed)?;
+        let first_return = answered().map(|(_, reply)| reply.at).min()?;
+        let latest_call = answered().map(|(operation, _)| operation.call).max()?;
+        let has_mixed_units = answered()
+            .all(|(operation, reply)| operation.call > 0 && reply.at / operation.call >= UNIT_FACTOR)
+            && answered().any(|(operation, _)| operation.call > MIN_ANSWERS as u64 * 10);
+        if has_mixed_units {
+            Some(Self::MixedUnits)
+        } else {
+            (latest_call < first_return).then_some(Self::AllOverlap)
         }
     }
-    (!read.is_empty() && !written.is_empty())
-        .then_some("warning: no key that was written is ever read, so lost writes cannot show")
+
+    /// Returns why the history is undecided, if it is.
+    pub(super) fn missing_evidence(&self) -> Option<&'static str> {
+        match self {
+            Self::NoRead => Some(NO_READ),
+            Self::WrittenKeysUnread => {
+                Some("no key that was written is ever read, so lost writes cannot show")
+            }
+            Self::MixedUnits => {
+                Some("calls and returns seem to have different units, so stale reads cannot show")
+            }
+            Self::AllOverlap => None,
+        }
+    }
+}
+
+/// Returns whether a reply only acknowledges, and so fits any state. That of a lock shows that it was free.
+fn is_bare(output: &Output) -> bool {
+    matches!(
+        output,
+        Output::Register(register::Output::Done)
+            | Output::CasRegister(cas_register::Output::Done)
+            | Output::Kv(kv::Output::Done)
+            | Output::AppendList(append_list::Output::Done)
+            | Output::Set(set::Output::Done)
+            | Output::Counter(counter::Output::Done)
+            | Output::Bank(bank::Output::Done)
+            | Output::Queue(queue::Output::Done)
+            | Output::Stack(queue::Output::Done)
+            | Output::PriorityQueue(queue::Output::Done)
+    )
 }

@@ -9,7 +9,10 @@ use stormglass_checker::workloads::{
     self, Anomaly, Kind, Malformed, Outcome, Report, Settings, Verdict, Workload,
 };
 use stormglass_checker::{ClientNames, Sort};
-use stormglass_harness::internal::history::{CheckVerdict, Decision, Producer, ScanRule, describe_anomaly};
+use stormglass_harness::internal::Remark;
+use stormglass_harness::internal::history::{
+    CheckVerdict, Decision, Producer, ScanRule, describe_anomaly, observes,
+};
 
 use super::Level;
 use super::help::RULES;
@@ -97,8 +100,11 @@ impl CheckSpec {
         let RuleFlags { allow, forbid, total, .. } = &self.rules;
         let own = self.own_workload();
         let rules = self.rules(Producer::File);
-        let is_foreign =
-            |kind: &&Kind| !(rules.has_anomaly(**kind) || self.has_final_reads && rules.can_allow(**kind));
+        let is_foreign = |kind: &&Kind| {
+            !(**kind == Kind::NoRead && !forbid.contains(kind)
+                || rules.has_anomaly(**kind)
+                || self.has_final_reads && rules.can_allow(**kind))
+        };
         Err(match (own, allow.iter().chain(forbid).find(is_foreign)) {
             _ if total.is_some() && own != Some(Workload::Bank) => SpecError::TotalWithoutBank,
             _ if total.is_some() && self.initial.is_some() => SpecError::TotalWithInitial,
@@ -129,6 +135,7 @@ impl CheckSpec {
         let is_timed = imported.history.timed;
         let mut result = self.check_workload(workload, history, &imported.clients, is_timed, test)?;
         result.file = file.to_owned();
+        result.remarks.extend(self.rules(Producer::File).beyond_jepsen(&result.classes));
         result.remarks.extend_from_slice(&imported.remarks);
         result.format = Some(imported.history.format.to_string());
         let drawn = self.wants_page.then(|| page::of_workload(history, &imported.clients));
@@ -236,13 +243,22 @@ fn result(workload: Workload, report: &Report, history: &[workloads::Operation])
     let unknown = unknown_outcomes(history);
     let counts: String = report.counts.iter().map(|(name, count)| format!(", {name}: {count}")).collect();
     let contradiction = contradiction.operations;
-    let tolerated = report.anomalies.iter().filter(|anomaly| !anomaly.is_violation);
+    let tolerated =
+        report.anomalies.iter().filter(|anomaly| !anomaly.is_violation && anomaly.kind != Kind::NoRead);
+    let no_read = report.anomalies.iter().find(|anomaly| anomaly.kind == Kind::NoRead);
+    let has_read = history.iter().any(|operation| operation.answer().is_some() && observes(operation));
+    let is_unread = workload == Workload::Kafka && !has_read;
     FileResult {
         adjective: "valid",
         operations: history.len(),
         unknown_outcomes: unknown,
         remark: format!("{}{counts}", count("operation", history.len(), unknown)),
-        remarks: tolerated.map(|anomaly| format!("allowed, {}", describe_anomaly(anomaly))).collect(),
+        remarks: tolerated
+            .map(|anomaly| Remark::AllowedCases { cases: &describe_anomaly(anomaly) }.to_string())
+            .collect(),
+        missing_evidence: no_read
+            .map(|it| it.sentence.clone())
+            .or(is_unread.then(|| super::weakness::NO_READ.to_owned())),
         allowed,
         classes,
         lines: lines(&contradiction),

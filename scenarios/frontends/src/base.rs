@@ -31,6 +31,7 @@ pub(crate) struct Base {
     /// Whether the healthcheck comes from the image rather than from the Compose service.
     pub(crate) inherits_health: bool,
     pub(crate) health_timeout: Duration,
+    pub(crate) stop_timeout: Option<Duration>,
     pub(crate) started: Option<Vec<String>>,
     pub(crate) started_as: Account,
     pub(crate) restart: Option<Policy>,

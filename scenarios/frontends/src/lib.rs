@@ -5,6 +5,7 @@ mod assertions;
 mod base;
 mod bundle;
 mod cargo;
+mod certificates;
 mod command;
 mod confirm;
 #[cfg_attr(not(feature = "containers"), path = "containers/absent.rs")]

@@ -6,6 +6,7 @@ use std::io;
 use std::time::Duration;
 
 use stormglass::checker::models::kv::Kv;
+use stormglass::internal::RemarkKind;
 use stormglass::sim::process::Exit;
 use stormglass::{Seeds, Stage, Story, Weather, check, story};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -290,8 +291,41 @@ async fn untroubled_story(stage: Stage) {
 #[test]
 fn a_test_warns_that_it_has_no_faults() {
     let folder = tempfile::tempdir().unwrap();
-    let warnings = ["no fault was injected"];
-    run(folder.path(), &["--ignored", "untroubled_story"]).has(0, &warnings);
+    RemarkKind::NoFaults.assert_in(&run(folder.path(), &["--ignored", "untroubled_story"]).has(0, &[]).text);
+}
+
+/// Both servers listen at first. After a restart, the second stays a standby.
+#[story(seeds = 1, native = true)]
+#[ignore = "part of another test"]
+async fn story_with_a_standby(stage: Stage) {
+    let world = stage.world();
+    world.node("sweeper", pending::<()>);
+    let servers = ["leader", "standby"].map(|name| {
+        let starts = std::rc::Rc::new(std::cell::Cell::new(0));
+        world.node(name, move || {
+            let listens = name == "leader" || starts.replace(1) == 0;
+            async move {
+                let _listener = if listens {
+                    stormglass::sim::net::TcpListener::bind("0.0.0.0:80").await.ok()
+                } else {
+                    None
+                };
+                pending::<()>().await
+            }
+        })
+    });
+    stormglass::sim::time::sleep(SECOND).await;
+    world.crash(servers[1]);
+    world.restart(servers[1]);
+    stormglass::sim::time::sleep(SECOND).await;
+}
+
+#[test]
+fn a_test_warns_of_programs_that_may_be_stuck() {
+    let folder = tempfile::tempdir().unwrap();
+    let ran = run(folder.path(), &["--ignored", "story_with_a_standby"]).has(0, &[]);
+    RemarkKind::StillRunning.assert_in(&ran.text);
+    RemarkKind::NotListening.assert_in(&ran.text);
 }
 
 #[story(seeds = 1, shrink = "1ms")]

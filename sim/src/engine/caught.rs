@@ -14,6 +14,33 @@ const MAX_PANICS: usize = 64;
 /// At most this many bytes of a panic hook's output are kept.
 const MAX_OUTPUT: usize = 4096;
 
+/// Parts of the messages with which the runtimes of Rust and Go report a mistake in the code.
+const PROGRAMMING_PANICS: [&str; 16] = [
+    "index out of bounds: ",
+    " out of range for slice of length ",
+    "slice index starts at ",
+    " is not a char boundary",
+    "called `Option::unwrap()`",
+    " with overflow",
+    "attempt to divide by zero",
+    "with a divisor of zero",
+    "already borrowed",
+    "already mutably borrowed",
+    "runtime error: ",
+    "assignment to entry in nil map",
+    "concurrent map ",
+    "send on closed channel",
+    "close of closed channel",
+    "unlock of unlocked ",
+];
+
+/// Returns whether a panic shows a mistake in the code, whatever the environment did. An `expect` or an assertion may
+/// instead be how a program gives up after an error.
+#[must_use]
+pub fn is_programming_panic(message: &str) -> bool {
+    PROGRAMMING_PANICS.iter().any(|text| message.contains(text))
+}
+
 /// A panic in simulated code, recorded even if that code catches it.
 #[derive(Clone, Debug)]
 pub struct CaughtPanic {
@@ -61,7 +88,7 @@ pub(crate) fn record(note: &Note) {
         // because such a panic is always reported anyway.
         let Ok(mut world) = context.world.try_borrow_mut() else { return };
         let at = Duration::from_nanos(world.now);
-        let (node, is_excused) = (context.node.get(), world.excuses_panic(context.node.get()));
+        let (node, is_excused) = (context.node.get(), world.excuses_panic(context.node.get(), &note.message));
         let caught = &mut world.caught;
         let message = format!("{} ({})", note.message, note.location);
         // Ignore panics in a crashed node's destructors, which would not run on a real machine.
@@ -81,8 +108,9 @@ pub(crate) fn record(note: &Note) {
 
 impl WorldState {
     /// Returns whether a panic of this node is no finding, because an operation of its disk has failed since its start.
-    pub(crate) fn excuses_panic(&self, node: NodeId) -> bool {
+    pub(crate) fn excuses_panic(&self, node: NodeId, message: &str) -> bool {
         self.caught.allows_disk_errors
+            && !is_programming_panic(message)
             && self.nodes.get(node.index()).is_some_and(|state| state.observed.had_disk_fault)
     }
 
@@ -90,11 +118,11 @@ impl WorldState {
     /// output is the only sign of the panic, and may come in several writes.
     #[cold]
     pub(crate) fn record_panic_output(&mut self, node: NodeId, bytes: &[u8]) {
-        if self.excuses_panic(node) {
+        let message = String::from_utf8_lossy(bytes).into_owned();
+        if self.excuses_panic(node, &message) {
             return;
         }
         let at = Duration::from_nanos(self.now);
-        let message = String::from_utf8_lossy(bytes).into_owned();
         let caught = &mut self.caught;
         match caught
             .panics

@@ -1,24 +1,30 @@
-//! Selects the file system model (ext4 or POSIX) for a world's executables and linked processes.
+//! Selects the file system model for a world's executables and linked processes.
 
 use super::WorldState;
 use crate::NodeId;
 use crate::model::disk::FileSystem;
 
 pub(crate) struct FileSystems {
-    model: FileSystem,
+    /// The model that the test has set.
+    model: Option<FileSystem>,
     /// The nodes whose disks use this model: executables, linked processes and shared volumes.
     nodes: Vec<NodeId>,
 }
 
 impl FileSystems {
     pub(crate) const fn new() -> FileSystems {
-        FileSystems { model: FileSystem::Ext4, nodes: Vec::new() }
+        FileSystems { model: None, nodes: Vec::new() }
+    }
+
+    /// Returns whether some disk has the default model, because the test has set none.
+    pub(crate) fn has_default(&self) -> bool {
+        self.model.is_none() && !self.nodes.is_empty()
     }
 }
 
 impl WorldState {
     pub(crate) fn set_file_system(&mut self, model: FileSystem) {
-        self.file_systems.model = model;
+        self.file_systems.model = Some(model);
         std::mem::take(&mut self.file_systems.nodes).into_iter().for_each(|node| self.add_file_system(node));
     }
 
@@ -26,12 +32,12 @@ impl WorldState {
     /// changes.
     pub(crate) fn add_file_system(&mut self, node: NodeId) {
         self.file_systems.nodes.push(node);
-        let model = if self.rules.forces_ext4 { FileSystem::Ext4 } else { self.file_systems.model };
+        let model = self.file_systems.model.filter(|_| !self.rules.forces_ext4).unwrap_or(FileSystem::Ext4);
         self.with_disk(node, |disk, _, _| disk.set_file_system(model));
     }
 
     /// Returns the file system model under which a disk in this run lost unsynced changes or failed
-    /// a sync, or `None` if none did. If both models were involved, returns POSIX.
+    /// a sync, or `None` if none did. Of several models, it returns the one that allows most.
     pub(crate) fn file_system_relied_on(&self) -> Option<FileSystem> {
         self.file_systems
             .nodes

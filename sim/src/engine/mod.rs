@@ -15,7 +15,7 @@ pub(crate) mod crash_point;
 pub(crate) mod events;
 pub(crate) mod executables;
 pub(crate) mod executor;
-mod file_systems;
+pub(crate) mod file_systems;
 pub(crate) mod libc_hooks;
 pub(crate) mod lifecycle;
 pub(crate) mod moment;

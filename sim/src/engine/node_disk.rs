@@ -91,6 +91,10 @@ impl WorldState {
             let name = &state.name;
             state.disk_stream = self.chance.open(mix(state.key ^ 0x6469_736b), || StreamName::Disk(name));
         }
+        if let Some(log) = &mut state.observed.write_log {
+            log.advance_to(self.now);
+            disk.write_log.get_or_insert_with(|| log.clone());
+        }
         disk.settle(self.now, &mut Draws { stream: state.disk_stream, chance: &mut self.chance });
         disk
     }
@@ -123,6 +127,7 @@ impl WorldState {
         {
             self.nodes[node.index()].observed.had_disk_fault = true;
         }
+        self.nodes[node.index()].observed.syncs += u64::from(event.op == "sync_file");
         let result = event.result.unwrap_or_else(|errno| u64::MAX - u64::from(errno.unsigned_abs()));
         let a = crate::model::random::name_hash(&event.path) ^ crate::model::random::name_hash(event.op);
         self.record(code::DISK, node, a, mix(event.offset) ^ mix(event.len ^ 1) ^ result, |line, _| {

@@ -3,11 +3,15 @@
 
 use std::cell::Cell;
 use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use super::{WorldState, with_world};
 use crate::NodeId;
 use crate::model::exit::Exit;
+
+/// Whether linked processes share all static variables, because those of the allocator cannot be told from the others.
+pub(crate) static SHARES_STATICS: AtomicBool = AtomicBool::new(false);
 
 /// An exit of a node's program, or the return of its main function. Crashes are not included.
 #[derive(Clone, Debug)]
@@ -55,6 +59,9 @@ pub(crate) struct Observed {
     pub(crate) endings: Vec<Ending>,
     pub(crate) lines: super::repeated_lines::LineCounts,
     pub(crate) was_damaged: bool,
+    pub(crate) write_log: Option<crate::model::disk::WriteLog>,
+    /// The number of times that it has synced a file.
+    pub(crate) syncs: u64,
     /// Whether the node has ever opened a TCP listener, even on the loopback address.
     pub(crate) has_ever_listened: bool,
     /// Whether the node has ever served calls at a port of its choice.

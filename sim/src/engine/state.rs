@@ -115,7 +115,7 @@ pub(crate) struct WorldState {
     pub(crate) printed: Printed,
     pub(crate) misses: Misses,
     pub(crate) executables: super::executables::Accounts,
-    pub(super) file_systems: super::file_systems::FileSystems,
+    pub(crate) file_systems: super::file_systems::FileSystems,
     pub(crate) rules: super::rules::SimulatorRules,
     pub(crate) timeout: super::timeout::Timeout,
 }

@@ -36,7 +36,8 @@ pub(super) fn panicked(context: &ThreadContext, payload: Box<dyn Any + Send>) {
     }
     let (node, key) = (context.node.get(), context.task.get());
     let aborts = payload.is::<NodeAborts>()
-        || !payload.is::<NeverYields>() && context.world.borrow().excuses_panic(node);
+        || !payload.is::<NeverYields>()
+            && context.world.borrow().excuses_panic(node, &panics::message(&*payload));
     if aborts || payload.is::<NeverYields>() {
         let removed = context.executor.borrow_mut().remove(key);
         executor::dispose(node, removed);

@@ -1,12 +1,14 @@
 //! Lets a test harness query what the nodes have done: their exits, listeners and network traffic.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use super::World;
 use crate::NodeId;
 use crate::engine::net::connections::{ConnectionEnd, FaultMark, Served, ThreadHistory};
-use crate::engine::observed::{Ending, FailedAttempt, Traffic};
+use crate::engine::observed::{Ending, FailedAttempt, SHARES_STATICS, Traffic};
 use crate::engine::with_world;
+use crate::model::disk::WriteLog;
 
 #[doc(hidden)]
 impl World {
@@ -106,6 +108,26 @@ impl World {
             let empty = world.nodes[to.index()].observed.empty_messages.get(from.index());
             world.sent(from, to).delivered.saturating_sub(empty.copied().unwrap_or(0))
         })
+    }
+
+    /// Returns the log of the writes to a node's disk. It begins with the first call.
+    pub fn write_log(self, node: NodeId) -> WriteLog {
+        with_world(|world| world.nodes[node.index()].observed.write_log.get_or_insert_default().clone())
+    }
+
+    /// Returns how often a node has synced a file.
+    pub fn syncs(self, node: NodeId) -> u64 {
+        with_world(|world| world.nodes[node.index()].observed.syncs)
+    }
+
+    /// Returns whether the world has executables or linked processes, and the test has set no file system for them.
+    pub fn has_default_file_system(self) -> bool {
+        with_world(|world| world.file_systems.has_default())
+    }
+
+    /// Returns whether the world has linked processes that share all their static variables.
+    pub fn shares_statics(self) -> bool {
+        SHARES_STATICS.load(Relaxed) && self.all_nodes().any(|node| self.is_linked(node))
     }
 
     /// Returns the time of a node's latest start.

@@ -7,7 +7,8 @@ use super::tree::Tree;
 const FAULTS: &str = "scenarios/harness/src/faults/";
 
 /// The other code that asks for faults.
-const CALLERS: [&str; 5] = [
+const CALLERS: [&str; 6] = [
+    "scenarios/harness/src/story/context/faults/durability.rs",
     "scenarios/harness/src/story/context/faults/mod.rs",
     "scenarios/harness/src/story/context/faults/storm.rs",
     "scenarios/harness/src/story/faults.rs",

@@ -12,6 +12,7 @@ mod modules;
 mod names;
 mod plain_words;
 mod purity;
+mod remarks;
 mod sizes;
 mod source;
 mod tree;
@@ -27,7 +28,7 @@ use crate::root;
 #[derive(clap::Args)]
 pub(crate) struct Tidy {}
 
-const RULES: [fn(&Tree) -> Vec<Violation>; 20] = [
+const RULES: [fn(&Tree) -> Vec<Violation>; 21] = [
     faults::faults_pass_the_injector,
     harness::no_cycles_within_folders,
     harness::type_names_are_unique,
@@ -43,6 +44,7 @@ const RULES: [fn(&Tree) -> Vec<Violation>; 20] = [
     plain_words::words_are_plain,
     plain_words::terms_are_standard,
     purity::protocols_do_no_io,
+    remarks::each_remark_has_a_test,
     sizes::files_are_small,
     descriptions::a_folder_has_a_description,
     words::no_open_tasks,

@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::io::{BufRead, Cursor, Read};
 
 use stormglass_checker::workloads::{self, Operation};
+use stormglass_harness::internal::Remark;
 use stormglass_harness::internal::history::{
     CheckContext, Decision, HistoryNote, Producer, Recorder, check, line,
 };
@@ -293,7 +294,11 @@ impl CheckSpec {
         }
         let unmentioned =
             assessment.allowed.iter().filter(|it| result.allowed.iter().all(|other| other.kind != it.kind));
-        result.remarks.extend(unmentioned.map(|it| format!("allowed, {}: {}", it.kind, it.sentence)));
+        result.remarks.extend(
+            unmentioned.map(|it| {
+                Remark::AllowedCases { cases: &format!("{}: {}", it.kind, it.sentence) }.to_string()
+            }),
+        );
         let violations =
             assessment.failures.iter().chain(&assessment.further).filter(|it| it.verdict == Verdict::Safety);
         Ok(FileResult { signatures: violations.map(|it| it.identity.key()).collect(), ..result })

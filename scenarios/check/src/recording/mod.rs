@@ -16,6 +16,7 @@ use stormglass_checker::workloads::{Operation, Outcome};
 use stormglass_harness::internal::history::Completeness;
 use stormglass_harness::internal::history::line::{self, ParsedOp};
 use stormglass_harness::internal::recovery::Availability;
+use stormglass_harness::internal::verdict::MissingEvidence;
 
 pub(crate) use self::addresses::Outcomes;
 
@@ -37,6 +38,8 @@ pub struct Recording {
     /// The number of the current line, if the file is being read.
     line: Option<u64>,
     end: Option<End>,
+    /// The first adapter that has died of a reply.
+    death: Option<MissingEvidence>,
     /// The final reads that came before the probes of the recovery, which may overwrite a loss.
     first_round: Option<Round>,
 }
@@ -113,6 +116,9 @@ impl Recording {
             Note::ReadBack { client } => {
                 let adapter = self.index_of(&client)?;
                 self.adapters[adapter].has_read_back = true;
+            }
+            Note::Death { client: name, error, class } => {
+                self.death.get_or_insert(MissingEvidence::AdapterDied { name, error, class });
             }
             Note::End(end) => self.end = Some(end),
         }

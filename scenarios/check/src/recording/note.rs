@@ -37,6 +37,12 @@ pub enum Note {
     ReadBack {
         client: String,
     },
+    /// An adapter has died of an assertion or of a reply that it could not parse.
+    Death {
+        client: String,
+        error: String,
+        class: String,
+    },
     End(End),
 }
 

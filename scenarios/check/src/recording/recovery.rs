@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use stormglass_harness::cluster::PartialOutages;
+use stormglass_harness::internal::Remark;
+use stormglass_harness::internal::cluster::Strictness;
 use stormglass_harness::internal::history::{attempt_of, changes};
 use stormglass_harness::internal::recovery::{OpCategory, OperationKind, Participant, ProbeScope};
 use stormglass_harness::internal::verdict::MissingEvidence;
 
 use super::{Phase, Recording, Round, Setup, Target};
 
-/// Ends the warning about something that a correct system could show too.
-pub(super) const STRICT: &str = "to fail on this, set `strict = true` in [check]";
 const EXCEPTION: &str = "if it is meant to behave so, set `partial-outages = \"warn\"` in [check]";
 
 impl Setup {
@@ -98,11 +98,13 @@ impl Recording {
     /// Describes the outages that a correct system could show too, or that the story tolerates.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         let tolerated = self.availability.outages().into_iter().filter(|outage| !outage.prevents_pass);
-        let advice = match self.setup.partial_outages {
-            PartialOutages::Warn => String::new(),
-            _ => format!("; {EXCEPTION}; {STRICT}"),
-        };
-        tolerated.map(move |outage| format!("warning: {}{advice}", describe(&outage.gap)))
+        tolerated.map(|outage| {
+            let (what, declaration) = (&describe(&outage.gap), Strictness::declaration(&outage.gap));
+            match self.setup.partial_outages {
+                PartialOutages::Warn => format!("warning: {}", Remark::DeclaredOutage { what }),
+                _ => format!("warning: {}", Remark::NotStrict { what, declaration }),
+            }
+        })
     }
 }
 

@@ -1,9 +1,9 @@
 //! Finds the evidence that a recording lacks for a pass.
 
 use stormglass_harness::cluster::PartialOutages;
+use stormglass_harness::internal::Remark;
 use stormglass_harness::internal::history::{Completeness, ReadCoverage};
 
-use super::recovery::STRICT;
 use super::{End, Recording};
 
 pub(super) const UNFINISHED: &str =
@@ -50,6 +50,7 @@ impl Recording {
             Some(End::NeverStarted { client }) => {
                 format!("the adapter {client} exited at every start, before its first answer")
             }
+            _ if self.death.is_some() => self.death.as_ref()?.summary(),
             _ if outcomes.iter().all(|it| it.answered == 0) => {
                 "no operation was answered: is the cluster reachable?".to_owned()
             }
@@ -66,12 +67,14 @@ impl Recording {
 
     pub(super) fn remarks(&self) -> Vec<String> {
         let unfinished = self.unfinished().filter(|_| self.is_complete());
-        let unfinished = unfinished.map(|name| format!("{name} did not complete its final reads"));
+        let unfinished = unfinished.map(|client| Remark::FinalReadsUnfinished { client }.to_string());
         let has_standby = !self.silent().is_empty() && self.gap().is_none();
+        let (what, declaration) =
+            (&format!("{} never answered", self.silent().join(" and ")), "give its [[node]] `idle = true`");
         self.warnings()
-            .chain(has_standby.then(|| format!("warning: {}; {STRICT}", self.describe_silent())))
+            .chain(has_standby.then(|| format!("warning: {}", Remark::NotStrict { what, declaration })))
             .chain(unfinished)
-            .chain(self.setup.unused.iter().map(|address| format!("no adapter was given {address}")))
+            .chain(self.setup.unused.iter().map(|address| Remark::AddressUnused { address }.to_string()))
             .collect()
     }
 }

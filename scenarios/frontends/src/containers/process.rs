@@ -60,6 +60,7 @@ pub(super) fn base(service: &Service, image: &Image, sharing: &Sharing) -> Resul
             .resolve(&either(&service.working_dir, &config.working_dir, "/"))
             .ok_or("its working directory is a cycle of links")?,
         memory: service.mem_limit,
+        stop_timeout: service.stop_grace_period,
         keeps_stdin_open: service.stdin_open,
         health: health(
             service

@@ -88,7 +88,7 @@ pub(crate) struct Exec {
     /// Virtual time in which the program must end [default: 1h]
     #[arg(long, value_name = "TIME", value_parser = duration, help_heading = MACHINE, hide_short_help = true)]
     deadline: Option<Duration>,
-    /// Wall clock at the start, such as 2026-01-31 [default: a time of 2020-01-01 that depends on the seed]
+    /// Wall clock at the start, such as 2026-01-31 [default: a time of 2020-01-01, or of a day on which the given certificates are valid]
     #[arg(long, value_name = "DATE", help_heading = MACHINE, hide_short_help = true)]
     date: Option<String>,
     /// User ID and group ID of the program; 0 is root [default: 1000]
@@ -219,6 +219,7 @@ impl Exec {
             user: self.user,
             is_strict: self.strict,
             date: self.date.as_deref().map(date).transpose()?,
+            day: None,
             deadline: self.deadline.unwrap_or(DEADLINE),
             timeout: self.workers.limits().timeout(),
             max_stall: self.max_stall.unwrap_or(MAX_STALL),
@@ -231,6 +232,7 @@ impl Exec {
             );
         }
         for command in &mut commands {
+            command.date_by_certificates();
             let (paths, profile) = (self.keep.clone(), build_tools::profile_of(command));
             command.keep = Some(KeptOutputs { paths, folder: out.join(command.name()), first_seed, profile });
         }

@@ -21,6 +21,7 @@ use super::hang::Watch;
 use super::keep::KeptOutputs;
 use super::test_count::TestCount;
 use crate::assertions::Listener;
+use crate::certificates::Certificates;
 use crate::{output, stack};
 
 /// The name by which failure messages and failure identities refer to the program under test.
@@ -53,8 +54,11 @@ pub(crate) struct Command {
     pub(super) memory: u64,
     pub(super) user: Option<u32>,
     pub(super) is_strict: bool,
-    /// The wall clock at its start; by default a time of the first day of 2020 that depends on the seed.
+    /// The wall clock at its start; by default a time of `day` that depends on the seed.
     pub(super) date: Option<Duration>,
+    /// The midnight of a day on which its certificates are valid; by default the first of 2020.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) day: Option<Duration>,
     /// The virtual time in which it must end.
     pub(super) deadline: Duration,
     pub(super) timeout: Duration,
@@ -95,9 +99,29 @@ impl Command {
         Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
             .named(name)
             .with_profile(StoryKind::Command)
-            .epoch(self.date.unwrap_or(Config::default().epoch + time_of_day(seed)))
+            .epoch(self.date.unwrap_or(self.day.unwrap_or(Config::default().epoch) + time_of_day(seed)))
             .timeout(self.timeout)
             .limit(self.deadline.saturating_add(Duration::from_secs(60)))
+    }
+
+    /// Lets the clock start when the certificates in its folder, arguments and variables are valid, unless it has a date.
+    pub(super) fn date_by_certificates(&mut self) {
+        let mut certificates = Certificates::default();
+        let values = self.environment.iter().map(|variable| &variable.value);
+        for word in self.arguments.iter().chain(values) {
+            certificates.add(word.as_bytes());
+            let path = self.folder.join(word.rsplit('=').next().unwrap_or_default());
+            if path.is_file() {
+                certificates.search(&path, None);
+            }
+        }
+        for folder in [&self.folder].into_iter().chain(&self.readable) {
+            certificates.search(folder, Some(&self.hidden));
+        }
+        if let Some(validity) = certificates.validity().filter(|_| self.date.is_none()) {
+            self.day = validity.first_day();
+            self.date = self.day.is_none().then(|| validity.start());
+        }
     }
 
     pub(super) fn input_bytes(&self) -> Option<Vec<u8>> {

@@ -90,7 +90,6 @@ pub(super) fn describe(file: &Path, given_port: Option<u16>) -> Result<Applicati
         host: api.name.clone(),
         own: survey.services.iter().filter(is_own).map(|service| service.name.clone()).collect(),
         port,
-        may_have_replicas: true,
         mocks: survey.services.iter().filter(is_mock).map(|service| service.name.clone()).collect(),
         build: is_built.then(|| "docker compose build".to_owned()),
     })

@@ -82,8 +82,6 @@ struct Application {
     host: String,
     port: Option<u16>,
     mocks: Vec<String>,
-    /// Whether nodes may depend on each other for their data, and so must not be down together.
-    may_have_replicas: bool,
     /// The shell command that builds the application.
     build: Option<String>,
 }
@@ -109,6 +107,17 @@ impl Init {
             true => COMPOSE_FILES.iter().map(|name| folder.join(name)).find(|path| path.is_file()),
             false => (!is_manifest).then(|| self.path.clone()),
         };
+        // `docker compose up` merges such a file, so the story would silently test another system.
+        let mut overrides = COMPOSE_FILES.iter().map(|name| folder.join(name.replace(".y", ".override.y")));
+        if let (Some(file), Some(other), true) =
+            (&compose, overrides.find(|it| it.is_file()), found.is_dir() && self.command.is_empty())
+        {
+            let (file, other) = (file.display(), other.display());
+            return Err(format!(
+                "{other} changes {file}, and a story reads only one file; merge them with `docker compose config > merged.yaml` \
+                 and name that, or name {file} to leave the changes out"
+            ).into());
+        }
         let mut application = match compose {
             _ if !self.command.is_empty() => program::of_command(&folder, &self.command, self.port)?,
             Some(file) => compose::describe(&file, self.port)?,
@@ -174,7 +183,6 @@ phase = "final"
 stdin-from = "{}"  # It reads the ids that the workload has printed.
 
 [faults]
-max-down = {}  # Nodes that may be down at once. Allow all, unless replicas keep data only in memory.
 storm = "20s"  # Virtual time with faults. Some seeds have one longer outage instead.
 recovery = "5s"  # The time before the audit. Raise it if work may be late after a fault.
 exempt = {}  # List the mocks of external services, which must not lose their state.
@@ -184,7 +192,6 @@ exempt = {}  # List the mocks of external services, which must not lose their st
             client("workload"),
             client("audit"),
             name("workload"),
-            if self.may_have_replicas { 1 } else { self.names.len() },
             toml_list(&self.mocks)
         )
     }

@@ -125,7 +125,6 @@ fn application(folder: &Path, words: &[String], port: Option<u16>, build: Option
         own: vec![NAME.to_owned()],
         port,
         mocks: Vec::new(),
-        may_have_replicas: false,
         build: build.map(str::to_owned),
     }
 }

@@ -95,7 +95,8 @@ impl Node {
                 })
             }
         };
-        let program = crate::output::sanitizers::watch(program(settings), stage, name, "node");
+        let program = stage.context().conditions.with_processors(program(settings));
+        let program = crate::output::sanitizers::watch(program, stage, name, "node");
         let id = network.world.exec(name, crate::output::on_end(program.on_line(on_line), &log, on_exit));
         network.join(name, id);
         let node = Node {

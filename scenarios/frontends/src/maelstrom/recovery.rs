@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{AdviceSyntax, Examiner, Strictness};
+use stormglass_checker::workloads::Kind;
+use stormglass_harness::internal::cluster::{Examiner, Health, Strictness};
 use stormglass_harness::internal::recovery::{
     Availability, PROBE_TIMEOUT, PartialOutages, Participant, Probe, ProbeScope,
 };
@@ -16,9 +17,11 @@ use super::settings::Settings;
 use super::story::Test;
 
 pub(super) fn strictness(settings: &Settings) -> Strictness {
-    // Maelstrom itself tolerates nodes that stay unavailable.
-    let partial_outages = if settings.strict { PartialOutages::Fail } else { PartialOutages::Warn };
-    Strictness { is_strict: settings.strict, partial_outages, syntax: AdviceSyntax::Flags }
+    let is_strict = !settings.allowed().contains(&Kind::Unanswered);
+    Strictness {
+        is_strict,
+        partial_outages: if is_strict { PartialOutages::Fail } else { PartialOutages::Warn },
+    }
 }
 
 impl Test {
@@ -75,8 +78,9 @@ impl Test {
         let examiner = Examiner { stage: &self.stage, availability: &availability, perform };
         if self.stage.context().is_rehearsal() {
             examiner.rehearse().await;
-        } else {
-            examiner.check_recovery(strictness(&self.settings), PROBE_TIMEOUT).await;
+        } else if examiner.check_recovery(strictness(&self.settings), PROBE_TIMEOUT).await == Health::Broken {
+            let advice = "\nMaelstrom accepts this, and so does `--allow unanswered`";
+            self.stage.context().evidence.set_last_output(advice.to_owned());
         }
     }
 }

@@ -13,7 +13,7 @@ use stormglass_harness::internal::history::{
     decide, observes,
 };
 use stormglass_harness::internal::verdict::{AnswerSummary, MissingEvidence, RunEvidence};
-use stormglass_harness::internal::{Failure, print_note, printable};
+use stormglass_harness::internal::{Failure, Remark, print_note, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
 
@@ -135,8 +135,10 @@ fn record_operations(journal: &Journal, settings: &Settings, evidence: &RunEvide
     }));
     if journal.history.abandoned_reads == settings.final_readers() {
         evidence.add_gap(MissingEvidence::CheckSkipped { check: "the phase of final reads".to_owned() });
-    } else if journal.history.abandoned_reads > 0 {
-        evidence.note("some final reads did not succeed");
+    } else if journal.history.abandoned_reads > 0 && settings.allowed().contains(&Kind::Unanswered) {
+        evidence.note(Remark::DeclaredOutage { what: "some final reads did not succeed" });
+    } else if journal.history.abandoned_reads > 0 && !settings.strict {
+        evidence.add_gap(MissingEvidence::FinalReadsUnanswered);
     }
 }
 
@@ -209,12 +211,15 @@ fn workload(
     };
     let completeness = match journal.is_complete {
         false => Completeness::Unfinished,
-        true if settings.strict => Completeness::Settled,
-        true => Completeness::MayLag,
+        // The last polls of a client need not reach the end of a log.
+        true if settings.workload == Workload::Kafka && !settings.strict => Completeness::MayLag,
+        true => Completeness::Settled,
     };
     let at_level = |level| {
         let mut rules = CheckRules::new(Producer::Maelstrom, Some(BuiltIn::Workload(workload)), level);
         rules.forbid.extend(forbidden.clone());
+        // An unanswered echo is a violation for Maelstrom too.
+        rules.allow.extend(settings.allowed().into_iter().filter(|kind| *kind != Kind::Unanswered));
         stage.context().evidence.request_check(&rules.title());
         let assessment = check(&history, &rules, &completeness.into(), &mut |operations| {
             let mut decision = decide(&rules, operations, &history.clients);

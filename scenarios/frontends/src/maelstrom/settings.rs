@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum, value_parser};
 use serde::{Deserialize, Serialize};
 use stormglass_checker::transactions::Isolation;
+use stormglass_checker::workloads::Kind;
 
 use super::nemesis::Nemesis;
 use super::services;
@@ -107,7 +108,11 @@ pub(crate) struct Settings {
     /// Maximum messages per node and virtual second; beyond it the run ends with the result `unknown`
     #[arg(long, value_name = "N", default_value = "10000", help_heading = "Checks", hide_short_help = true)]
     pub(super) message_limit: u64,
-    /// Also fail on what Maelstrom lets pass, such as unanswered final reads and messages that no poll returned
+    /// Anomalies to tolerate, as Maelstrom does: unexpected, aborted-read, diverged, or unanswered for nodes that stay unavailable
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = anomaly, help_heading = "Checks", hide_short_help = true)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    allow: Vec<String>,
+    /// Also fail on what a correct system may show, such as duplicates and messages that no poll returned
     #[arg(long)]
     #[serde(default)]
     pub(super) strict: bool,
@@ -198,6 +203,28 @@ fn availability(text: &str) -> Result<f64, String> {
     share
         .filter(|share| (0.0..=1.0).contains(share))
         .ok_or_else(|| "expected `total`, or a number from 0 to 1".to_owned())
+}
+
+/// The anomalies that Maelstrom accepts, and that fail a test here.
+const BEYOND_MAELSTROM: [Kind; 4] = [Kind::Unexpected, Kind::AbortedRead, Kind::Diverged, Kind::Unanswered];
+
+impl Settings {
+    /// Returns the anomalies of `--allow`.
+    pub(super) fn allowed(&self) -> Vec<Kind> {
+        BEYOND_MAELSTROM
+            .into_iter()
+            .filter(|kind| self.allow.iter().any(|name| name == kind.name()))
+            .collect()
+    }
+}
+
+fn anomaly(text: &str) -> Result<String, String> {
+    let names = BEYOND_MAELSTROM.map(Kind::name);
+    if names.contains(&text) {
+        Ok(text.to_owned())
+    } else {
+        Err(format!("expected one of {}", names.join(", ")))
+    }
 }
 
 fn level(text: &str) -> Result<String, String> {

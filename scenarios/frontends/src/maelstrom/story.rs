@@ -10,7 +10,7 @@ use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
 use stormglass_harness::internal::recovery::Availability;
 use stormglass_harness::internal::workloads::generator::Generator;
-use stormglass_harness::internal::{Failure as RunFailure, FailureSignature, StoryKind};
+use stormglass_harness::internal::{Failure as RunFailure, FailureSignature, Remark, StoryKind};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::sync::Notify;
 use stormglass_sim::time::{sleep, timeout};
@@ -111,7 +111,7 @@ impl Test {
         // Partitions separate only nodes, so they cannot affect those that talk only to services.
         if world.activity(|it| it.faults.is_empty() && it.has_unnoticed_partition()) {
             self.stage.context().evidence.expect_faults(false);
-            self.stage.context().evidence.note("no partition blocked a message between nodes");
+            self.stage.context().evidence.note(Remark::NoPartitionBlocked);
         }
         self.network.journal.borrow_mut().is_complete = true;
         self.probe(&generator).await;

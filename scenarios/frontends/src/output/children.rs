@@ -36,11 +36,12 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         if child.has_printed_last {
             unused.take().iter().for_each(|line| own.read(line.stream, &line.text));
         }
-        let Symptoms { mut origin, is_defect, .. } = own.finish(child.exit);
+        let Symptoms { mut origin, is_defect, is_bug, .. } = own.finish(child.exit);
         if let Exit::Signal(_) = child.exit {
             origin.frames = reader.borrow().stack(child.exit).frames;
         }
         let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
-        log.child_ended(ChildExit { name, exit: child.exit, origin, is_defect });
+        let is_bug = is_bug && !origin.message.as_ref().is_some_and(|error| log.expects(error));
+        log.child_ended(ChildExit { name, exit: child.exit, origin, is_defect, is_bug });
     })
 }

@@ -1,5 +1,6 @@
 //! What programs print: the last lines for a witness, and all of them for a person.
 
+mod adapter_death;
 mod children;
 mod dead_threads;
 mod errors;
@@ -27,7 +28,8 @@ use stormglass_sim::{World, guard};
 
 use self::last_words::LastWords;
 use self::symptoms::SymptomReader;
-pub(crate) use errors::uncaught::{Uncaught, is_programming_error};
+pub(crate) use adapter_death::{adapter_death, death_in};
+pub(crate) use errors::uncaught::Uncaught;
 pub(crate) use symptoms::without_colors;
 
 /// The number of lines in a witness, and the most bytes of each.
@@ -93,6 +95,7 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(Proce
     let world = log.stage().world();
     let last_words = Rc::<RefCell<LastWords>>::default();
     let heard = last_words.clone();
+    let of_exit = log.clone();
     let program = SymptomReader::attach(&reader, program, log.clone()).on_line(move |_, line| {
         if !LogLine::is_sdk_message(line) {
             filled.borrow_mut().push(line);
@@ -107,6 +110,13 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(Proce
             last_words.borrow().explain(&mut symptoms, world.now());
         }
         last_words.take();
+        symptoms.is_bug &= !symptoms.origin.message.as_ref().is_some_and(|error| of_exit.expects(error));
+        if exit.is_success()
+            && !symptoms.tests.is_empty()
+            && symptoms.tests.iter().all(|test| of_exit.expects(test))
+        {
+            symptoms.forget_tests();
+        }
         observer(ProcessEnd { symptoms, ..ProcessEnd::new(exit, tail.take().into_text()) })
     })
 }

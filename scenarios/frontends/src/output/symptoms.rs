@@ -8,11 +8,10 @@ use std::time::Duration;
 
 use memchr::memmem::Finder;
 use stormglass_harness::internal::verdict::ProcessLog;
-use stormglass_harness::internal::{ErrorOrigin, Symptoms};
+use stormglass_harness::internal::{ErrorOrigin, Symptoms, is_memory_error};
 use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
 
 use super::errors::Errors;
-use super::errors::uncaught::is_programming_error;
 use super::native_stacks::is_part_of_stack;
 use super::requests::FailedRequest;
 use super::runners::Runners;
@@ -42,6 +41,8 @@ pub(super) struct SymptomReader {
     runners: Runners,
     test_names: TestNames,
     crash: Option<Crash>,
+    /// Whether the C library has announced an abort for damaged memory.
+    has_memory_error: bool,
 }
 
 /// The latest crash of a process on the node.
@@ -92,6 +93,7 @@ impl SymptomReader {
         if self.telling_errors.is_none() && is_part_of_stack(&line) {
             self.telling_errors = Some(self.errors.clone().without_stacks());
         }
+        self.has_memory_error |= is_memory_error(&line);
         self.errors.read(stream, &line);
         self.telling_errors.iter_mut().for_each(|errors| errors.read(stream, &line));
         self.runners.read(stream, &line);
@@ -108,12 +110,13 @@ impl SymptomReader {
         let origin = self.origin(exit);
         let tests = self.test_names.names().to_vec();
         let assertions = self.test_names.assertions();
-        let message = origin.message.as_deref().unwrap_or_default();
-        let is_assertion =
-            message.contains("Assertion") || message.to_lowercase().contains("assertion failed");
+        let has_aborted = exit == Exit::Signal(SIGABRT) || exit == Exit::Code(128 + SIGABRT);
+        let is_bug = self.is_deliberate(exit) && origin.is_bug() || self.has_memory_error && has_aborted;
         Symptoms {
-            is_defect: self.is_deliberate(exit)
-                && (is_assertion || self.errors.is_panic() || is_programming_error(&origin)),
+            is_defect: is_bug
+                || self.is_deliberate(exit) && (origin.is_assertion() || self.errors.is_panic()),
+            is_bug,
+            later_pass: self.test_names.later_pass(),
             ignores_last_error: origin != first_guess,
             origin,
             further_origins: self.reasons(exit).skip(1).collect(),

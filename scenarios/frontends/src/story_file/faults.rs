@@ -21,7 +21,7 @@ pub(super) struct Storm {
     pub(super) recovery: Duration,
     pub(super) kinds: Vec<Kind>,
     except: Vec<Kind>,
-    max_down: usize,
+    max_down: Option<usize>,
     pub(super) max_actions: usize,
     spared_files: Option<&'static [&'static str]>,
     pub(super) minority_stays_down: Option<Duration>,
@@ -33,6 +33,7 @@ pub(super) struct Storm {
     /// Whether the story lets seeds inject faults while the cluster forms.
     pub(super) may_begin_early: bool,
     pub(super) has_operator: bool,
+    pub(super) allows_silence: bool,
 }
 
 /// A fault of a sequence.
@@ -85,13 +86,14 @@ impl Storm {
             recovery: faults.recovery.map_or(RECOVERY, |time| time.0),
             kinds: participants.default_kinds(file),
             except: faults.except.iter().flat_map(|kinds| kinds.get_ref().clone()).collect(),
-            max_down: value(&faults.max_down).unwrap_or(1),
+            max_down: value(&faults.max_down),
             max_actions: value(&faults.max_actions).unwrap_or(1),
             minority_stays_down: participants.final_outage(file, faults)?,
             spared_files: spared_files(faults)?,
             nodes: positions,
             sequence: Vec::new(),
             has_operator: faults.operator.unwrap_or(true),
+            allows_silence: faults.silent_after_disk_errors,
             may_stretch: faults.storm.is_none(),
             may_begin_early: faults.after.is_none() && faults.sequence.is_none(),
         };
@@ -143,10 +145,8 @@ impl Storm {
         let weather = self.except.iter().copied().fold(weather, Weather::without);
         let weather =
             self.spared_files.into_iter().fold(weather, Weather::spared_files).may_stretch(self.may_stretch);
-        self.minority_stays_down
-            .into_iter()
-            .fold(weather, Weather::minority_stays_down)
-            .max_down(self.max_down)
+        let weather = self.minority_stays_down.into_iter().fold(weather, Weather::minority_stays_down);
+        self.max_down.into_iter().fold(weather, Weather::max_down)
     }
 }
 

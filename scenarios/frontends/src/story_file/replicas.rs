@@ -14,11 +14,18 @@ pub(super) struct Replicas {
     /// The name of each node's group.
     pub(super) groups: Vec<String>,
     /// What was guessed, which matters to the check `progress`.
-    pub(super) guesses: Vec<String>,
+    pub(super) guesses: Vec<Guess>,
     /// The groups for which the story has only the names of their nodes.
     pub(super) guessed: Vec<String>,
     /// Whether the story has `replicas = []`, as one with shards does.
     pub(super) are_ruled_out: bool,
+}
+
+/// What was assumed about the nodes with these names.
+pub(super) enum Guess {
+    Replicas(String),
+    /// They run one program, but their names do not suggest a group.
+    Unsure(String),
 }
 
 impl Replicas {
@@ -77,14 +84,9 @@ impl Replicas {
                 self.join(nodes, &members);
                 let names = names(nodes, &members);
                 self.guessed.extend((!tolerates_minority).then(|| names.clone()));
-                self.guesses.push(format!(
-                    "`progress` takes {names} for replicas; if they are not, set `replicas = []`"
-                ));
+                self.guesses.push(Guess::Replicas(names));
             } else if alike.len() >= QUORUM_GROUP {
-                let names = names(nodes, &alike);
-                self.guesses.push(format!(
-                    "`progress` may not be checked while one of {names} has a fault; list the `replicas`"
-                ));
+                self.guesses.push(Guess::Unsure(names(nodes, &alike)));
             }
         }
     }

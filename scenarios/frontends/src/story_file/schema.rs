@@ -47,7 +47,7 @@ pub(super) struct File {
     pub(super) timing: super::timing::TimingTable,
     /// The date at which the clocks start, such as "2026-01-31".
     pub(super) date: Option<Spanned<toml::Value>>,
-    /// The file system model of all nodes: `ext4` (the default) or `posix`.
+    /// The file system model of all nodes: `ext4`, `xfs` or `posix`. By default, seeds draw one of the first two.
     pub(super) file_system: Option<FileSystem>,
     /// Whether a power loss can discard what a container wrote before it first became healthy.
     #[serde(default)]
@@ -121,12 +121,15 @@ pub(super) struct Group {
     /// The host paths that this node or client may read, and the programs in `PATH` that its scripts start.
     #[serde(default)]
     pub(super) readable: Vec<Spanned<String>>,
-    /// The number of CPUs that this node or client sees.
+    /// The number of CPUs that this node or client sees. By default, seeds draw 1 or 2.
     pub(super) processors: Option<Spanned<u32>>,
     /// The memory limit of this node or client, such as "512M".
     pub(super) memory: Option<Spanned<String>>,
     /// The user id under which the commands run, or "root".
     pub(super) user: Option<Spanned<toml::Value>>,
+    /// Parts of the exceptions and failed tests that this node or client has on purpose.
+    #[serde(default)]
+    pub(super) expected_errors: Vec<String>,
     /// Overrides for the first of the `count` copies, such as a different `run` command.
     #[serde(default)]
     pub(super) first: First,
@@ -140,6 +143,8 @@ pub(super) struct Group {
     pub(super) idle: Option<Spanned<bool>>,
     /// The exit code of this server after a graceful shutdown, if it is not 0.
     pub(super) stop_code: Option<Spanned<u32>>,
+    /// How long this server may need to end after its stop signal, if that is more than 90 s.
+    pub(super) stop_timeout: Option<Spanned<Time>>,
     /// A command that runs before a node's first start.
     pub(super) setup: Option<Words>,
     /// A command that is repeated after each start of a node, until it succeeds.
@@ -243,7 +248,7 @@ pub(super) struct Faults {
     pub(super) after: Option<Time>,
     /// The time that nodes get to recover after the storm, before final reads and final clients.
     pub(super) recovery: Option<Time>,
-    /// The number of nodes that may be down at once.
+    /// The number of nodes that may be down at once. By default it is 1, and in some seeds all if they keep their data on disk.
     pub(super) max_down: Option<Spanned<usize>>,
     /// The number of commands and changes of members that may run at once.
     pub(super) max_actions: Option<Spanned<usize>>,
@@ -259,6 +264,9 @@ pub(super) struct Faults {
     pub(super) spared_files: Option<Spanned<Vec<String>>>,
     /// Whether a simulated operator restarts a server that exits or stays stuck after a disk error.
     pub(super) operator: Option<bool>,
+    /// Whether a server may leave requests unanswered after a disk error, until the operator restarts it.
+    #[serde(default)]
+    pub(super) silent_after_disk_errors: bool,
 }
 
 /// One fault of a fixed sequence.

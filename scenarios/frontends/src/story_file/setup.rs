@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use stormglass_check::{CheckSpec, CheckTable, Spelling};
 use stormglass_harness::cluster::PartialOutages;
-use stormglass_harness::internal::cluster::{AdviceSyntax, CompiledInvariant, DEADLINE, Strictness};
+use stormglass_harness::internal::cluster::{CompiledInvariant, DEADLINE, Strictness};
 use stormglass_harness::internal::{SeedCondition, date, duration, recording};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
@@ -26,6 +26,7 @@ use super::replicas::Replicas;
 use super::schema::{File, Group, Phase, StoryFileError, forbid};
 use super::settings::{Settings, Sizes};
 use super::templates::Templates;
+use crate::certificates::Certificates;
 
 /// The most nodes of one table.
 pub(super) const MAX_COUNT: u32 = 100;
@@ -53,7 +54,7 @@ pub(super) struct Setup {
     pub(super) deadline: Duration,
     pub(super) timeout: Duration,
     pub(super) seeds_per_start: Option<u64>,
-    pub(super) file_system: FileSystem,
+    pub(super) file_system: Option<FileSystem>,
     pub(super) tests_first_start: bool,
     pub(super) timing: stormglass_sim::process::Timing,
     pub(super) date: Option<Duration>,
@@ -135,10 +136,13 @@ impl Setup {
             other_sizes: Vec::new(),
             progress: progress.map(|given| parsed(given, duration)).transpose()?,
             strictness: strictness(file)?,
-            date: file.date.as_ref().map(|given| parsed(given, date)).transpose()?,
+            date: match &file.date {
+                Some(given) => Some(parsed(given, date)?),
+                None => certificate_date(nodes.iter().chain(&clients)),
+            },
             deadline: file.deadline.map_or(DEADLINE, |time| time.0),
             timeout: file.timeout.map_or(TIMEOUT, |time| time.0),
-            file_system: file.file_system.unwrap_or(FileSystem::Ext4),
+            file_system: file.file_system,
             tests_first_start: file.test_first_start,
             seeds_per_start: file.seeds_per_start.map(|seeds| seeds.get().into()),
             timing: file.timing.switches(),
@@ -206,7 +210,7 @@ pub(super) fn strictness(file: &File) -> Result<Strictness, StoryFileError> {
     let is_strict = given.map_or(Ok(true), |given| {
         text_of(given.get_ref()).parse().map_err(|_| StoryFileError::at(given, "`strict` is true or false"))
     })?;
-    Ok(Strictness { is_strict, partial_outages: partial_outages(file)?, syntax: AdviceSyntax::Toml })
+    Ok(Strictness { is_strict, partial_outages: partial_outages(file)? })
 }
 
 fn partial_outages(file: &File) -> Result<PartialOutages, StoryFileError> {
@@ -302,6 +306,18 @@ pub(super) fn is_host_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_allowed) && name.len() <= 60
 }
 
+/// Returns a time at which the certificates in the files, variables and mounts of these members are valid.
+fn certificate_date<'a>(members: impl Iterator<Item = &'a Member>) -> Option<Duration> {
+    let (mut certificates, mut seen) = (Certificates::default(), BTreeSet::new());
+    for member in members.filter(|member| seen.insert(&member.host.group)) {
+        member.files.values().for_each(|file| certificates.add(&file.content));
+        member.environment.values().for_each(|value| certificates.add(value.as_bytes()));
+        let mounted = member.base.iter().flat_map(|base| &base.sources).map(|source| &source.path);
+        mounted.chain(member.readable_paths()).for_each(|path| certificates.search(path, None));
+    }
+    certificates.validity().map(|validity| validity.start())
+}
+
 pub(super) fn validate(group: &Group) -> Result<(), StoryFileError> {
     let name = group.name.get_ref();
     if !is_host_name(name) && !group.is_service {
@@ -339,6 +355,7 @@ pub(super) fn validate_client(client: &Group) -> Result<(), StoryFileError> {
     forbid(client.state.as_ref(), "`state` is a key of [[node]]")?;
     forbid(client.idle.as_ref(), "`idle` is a key of [[node]]")?;
     forbid(client.stop_code.as_ref(), "`stop-code` is a key of [[node]]")?;
+    forbid(client.stop_timeout.as_ref(), "`stop-timeout` is a key of [[node]]")?;
     forbid(client.job.as_ref(), "`job` is a key of [[node]]: every client must finish")?;
     forbid(client.restart.as_ref(), "`restart` is a key of [[node]]: a client runs once")?;
     forbid(

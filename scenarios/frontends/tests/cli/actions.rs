@@ -2,7 +2,7 @@
 
 use crate::Test;
 use crate::executables::{run, story};
-use crate::shell::call;
+use crate::shell::{RemarkKind, call};
 
 pub(crate) const TESTS: &[Test] = &[
     ("actions::commands_are_awaited", commands_are_awaited),
@@ -46,7 +46,7 @@ fn commands_are_awaited() {
     let admin =
         "commands.move = 'true'\n[[node]]\nname = 'admin'\nrun = 'sleep 999'\ncommands.drain = 'true'";
     let toml = format!("{NODES}{admin}\n[faults]\nkinds = ['commands']\nexempt = 'admin'");
-    run(&toml, SERVER).unwrap().stdout("the action `drain` never runs");
+    run(&toml, SERVER).unwrap().remark(RemarkKind::ActionOfExemptNodes);
 }
 
 /// `move` creates a file and later removes it. `db1` crashes in between, so only its state lists that file until the
@@ -61,7 +61,7 @@ fn a_half_done_command_is_completed() {
         run(&toml, server)
     };
     let Some(ran) = half_done("rm open", SERVER) else { return };
-    ran.code(0).stdout("agreed only after the failed action `move` was repeated");
+    ran.remark(RemarkKind::AgreedAfterRepeat);
     // The run still fails if the repeated command keeps the file, exits with an error, or just stops `db1`.
     let stops = "echo serving; until [ -e stop ]; do sleep 1; done";
     for last_step in ["true", "rm open; false", ": >stop"] {

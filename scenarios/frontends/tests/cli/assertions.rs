@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::Test;
 use crate::executables::{run, story};
-use crate::shell::{call, finish};
+use crate::shell::{RemarkKind, call, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("assertions::details_may_be_any_json", details_may_be_any_json),
@@ -120,7 +120,7 @@ fn the_story_waits_for_the_setup() {
     run(&declared, &never).unwrap().code(2).stdout("n has not sent `antithesis_setup`");
     // Without `ready`, a script that mentions `antithesis_setup` but never sends it still passes.
     // If the mention is in a comment, the run does not even wait for the message.
-    run(&toml, &never).unwrap().code(0).stdout("did not send it before the deadline");
+    run(&toml, &never).unwrap().remark(RemarkKind::SetupNotAnnounced);
     run(NODE, &format!("# {done}\nsleep 999")).unwrap().code(0).stdout("ok after 20");
 }
 

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::Test;
-use crate::shell::{Finished, call};
+use crate::shell::{Finished, RemarkKind, call};
 
 pub(crate) const TESTS: &[Test] = &[
     ("check_joins_operations", operations),
@@ -40,7 +40,7 @@ fn operations() {
     check(WRITE, &resaved, JOIN).code(1).stdout("a + b  NOT LINEARIZABLE").stdout("1 is a:1, 4 is b:3");
     check(WRITE, &MISS.replace("null", "1"), JOIN).code(0).stdout("2 operations");
     for empty in ["", "null\n", "[]", "# nothing\n"] {
-        check(empty, WRITE, JOIN).code(0).stdout("a has no operation");
+        check(empty, MISS, JOIN).remark(RemarkKind::EmptyPart).stdout("a has no operation");
     }
     check(WRITE, MISS, &format!("- {JOIN}")).code(1).stdout("stdin has no operation");
     check(&format!("[{WRITE},{WRITE}]"), &format!("{MISS}\n\n{MISS}"), JOIN).code(1).stdout("4 operations");

@@ -6,7 +6,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::Test;
-use crate::shell::{Finished, call, command, finish};
+use crate::shell::{Finished, RemarkKind, call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("check_orders_one_client_at_equal_times", equal_times),
@@ -50,7 +50,7 @@ fn coarse() {
     );
     let fine = two.replace("\"output\":\"1\",\"call\":2000", "\"output\":\"2\",\"call\":2000");
     check(&fine, "--model kv")
-        .code(0)
+        .remark(RemarkKind::CoarseTimes)
         .stdout("times are too coarse to order the operations of several clients at 1 instant");
     let said = check(&fine, "--model kv --json").code(0);
     let json: Value = serde_json::from_str(&said.out).unwrap();
@@ -229,6 +229,7 @@ fn weak() {
         }))
     };
     assert!(!check(&history("x", 1), "--model kv").code(0).out.contains("warning"));
-    check(&history("y", 1), "--model kv").code(0).stdout("no key that was written is ever read");
-    check(&history("x", 1000), "--model kv").code(0).stdout("all operations overlap");
+    check(&history("y", 1), "--model kv").code(3).stdout("no key that was written is ever read");
+    check(&history("y", 1), "--model kv --allow no-read").code(0);
+    check(&history("x", 1000), "--model kv").remark(RemarkKind::AllOverlap);
 }

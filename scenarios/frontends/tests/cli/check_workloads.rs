@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::Test;
 use crate::checks::check;
-use crate::shell::call;
+use crate::shell::{RemarkKind, call};
 
 pub(crate) const TESTS: &[Test] = &[
     ("check_of_a_workload_says_what_was_lost", lost),
@@ -42,7 +42,7 @@ fn broadcast(last: &str) -> String {
 fn lost() {
     let (good, bad) = (broadcast("[1 2]"), broadcast("[2]"));
     check(&[("h", &good)], "--workload broadcast")
-        .code(0)
+        .remark(RemarkKind::AllowedCases)
         .stdout("h  valid  (4 operations")
         .stdout("allowed, stale: ");
     check(&[("h", &good)], "--workload broadcast --forbid stale").code(1).stdout("2 cases: 1, 2");

@@ -4,7 +4,7 @@ use stormglass::sim::process::Program;
 
 use crate::Test;
 use crate::executables::{run, story_as_written};
-use crate::shell::call;
+use crate::shell::{RemarkKind, call};
 
 pub(crate) const TESTS: &[Test] = &[
     ("conditions::a_story_needs_no_list_of_faults", a_story_needs_no_list_of_faults),
@@ -30,7 +30,7 @@ const SAVES: &str = "echo up; while sleep 0.3; do echo data >>file || exit 1; do
 fn a_story_needs_no_list_of_faults() {
     let Some(folder) = story_as_written(SAVER, SAVES) else { return };
     let fuzz = call(folder.path(), "fuzz s.toml --from 0 --seeds 24 -v").code(0);
-    fuzz.stdout("after an injected disk error").stdout("graceful stop").stdout("failed runs by fault-pace");
+    fuzz.remark(RemarkKind::ExitAfterDiskFault).stdout("graceful stop").stdout("failed runs by fault-pace");
 }
 
 /// A server may exit when its disk is full, even if it learns that from a short write or from `fallocate`, and no
@@ -169,7 +169,9 @@ fn faults_strike_during_the_setup() {
 fn a_setup_that_cannot_be_repeated_gets_no_faults() {
     let script = "case $1 in serve) echo up; sleep 999 ;; create) mkdir schema && sleep 1 ;; esac";
     let Some(folder) = story_as_written(SET_UP, script) else { return };
-    call(folder.path(), "fuzz s.toml --from 0 --seeds 12").code(0).stdout("ok. 12 passed, 0 failed");
+    call(folder.path(), "fuzz s.toml --from 0 --seeds 12")
+        .remark(RemarkKind::SetupUndisturbed)
+        .stdout("ok. 12 passed, 0 failed");
 }
 
 fn each_setting_has_its_own_controls() {

@@ -2,7 +2,7 @@
 
 use crate::Test;
 use crate::executables::{run, story};
-use crate::shell::call;
+use crate::shell::{RemarkKind, call};
 
 pub(crate) const TESTS: &[Test] = &[
     (
@@ -67,9 +67,9 @@ fn a_tolerated_end_has_its_message() {
     let script = "echo up; [ -e seen ] && exec sleep 999; : >seen; echo 'panic: nil map' >&2; exit 2";
     let Some(ran) = run(&format!("{NODE}restart = '1s'"), script) else { return };
     ran.code(0).stdout("exit code 2 and was restarted: panic: nil map");
-    let script = "trap 'echo draining; sleep 999' TERM; echo up; sleep 999 & wait";
+    let script = "trap '' TERM; echo up; sleep 999";
     let ran = run(&format!("{NODE}{}", fault("restarts", "db")), script).unwrap();
-    ran.code(0).stdout("after its stop signal: draining").stdout("faults: 1 graceful stop;");
+    ran.remark(RemarkKind::IgnoredStop).stdout("faults: 1 graceful stop;");
 }
 
 fn a_partition_reaches_exempt_peers_and_counts_only_if_it_blocks() {

@@ -3,7 +3,7 @@
 
 use crate::Test;
 use crate::executables::{run, story};
-use crate::shell::{Finished, call};
+use crate::shell::{Finished, RemarkKind, call};
 
 pub(crate) const TESTS: &[Test] = &[
     ("read_back::every_key_is_read_in_the_end", every_key_is_read_in_the_end),
@@ -200,8 +200,10 @@ fn a_drain_is_no_write() {
 }
 
 fn allowed_anomalies_are_reported() {
-    printed("workload = 'set-full'", &[r#""op":"add","value":1"#], &[r#""op":"read","output":[1,9]"#])
-        .map(|ran| ran.code(0).stdout("allowed anomaly `unexpected`"));
+    let invented = |check| printed(check, &[r#""op":"add","value":1"#], &[r#""op":"read","output":[1,9]"#]);
+    let Some(ran) = invented("workload = 'set-full'") else { return };
+    ran.code(1).stdout("Jepsen and Maelstrom accept this").stdout("allow = [\"unexpected\"]");
+    invented("workload = 'set-full'\nallow = ['unexpected']").unwrap().remark(RemarkKind::AllowedAnomaly);
 }
 
 fn default_options_change_no_report() {

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use crate::Test;
 use crate::recording::{eventually, read, signal, with_python};
-use crate::shell::{Finished, call, command};
+use crate::shell::{Finished, RemarkKind, call, command};
 
 pub(crate) const TESTS: &[Test] = &[
     ("recording_outages::refusing", || with_python(|| outages("refuses"))),
@@ -98,7 +98,10 @@ fn look_alikes_pass() {
     let undeclared_standby = refusing("address == 'c'");
     Cluster { policy: "warn", ..undeclared_standby }.record().code(0).stdout("warning: c never answered");
     undeclared_standby.record().code(3);
-    Cluster { policy: "warn", ..refusing(LOST_SERVER) }.record().code(0).stdout("warning: fewer servers");
+    Cluster { policy: "warn", ..refusing(LOST_SERVER) }
+        .record()
+        .remark(RemarkKind::DeclaredOutage)
+        .remark(RemarkKind::FinalReadsUnfinished);
     let write_once = refusing("write and (values or address != 'a')");
     Cluster { policy: "warn", ..write_once }.record().code(0).stdout("warning: a key cannot be written");
     write_once.record().code(3);

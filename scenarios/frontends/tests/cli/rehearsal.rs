@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use crate::Test;
 use crate::executables::story;
-use crate::shell::{Finished, call, command, finish};
+use crate::shell::{Finished, RemarkKind, call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("rehearsal::each_step_is_shown", each_step_is_shown),
@@ -104,7 +104,7 @@ fn a_harmful_action_does_not_hide_a_broken_one() {
 fn an_error_with_exit_code_0_is_noticed() {
     let toml = STORY.replace("'sh c.sh compact'", "['sh', '-c', 'echo ERR unknown command; echo try HELP']");
     let Some(ran) = execute(&format!("{toml}strict = false"), FUZZ) else { return };
-    ran.code(0).stdout("exits with 0, but prints: ERR unknown command");
+    ran.remark(RemarkKind::ActionPrintsError).stdout("exits with 0, but prints: ERR unknown command");
     execute(&toml, FUZZ).unwrap().code(3).stdout("despite exit code 0: ERR unknown command");
 }
 

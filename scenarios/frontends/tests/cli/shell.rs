@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+pub(crate) use stormglass_harness::internal::RemarkKind;
+
 /// Variable that is set for a process that is the command under test.
 pub(crate) const AS_COMMAND: &str = "STORMGLASS_TEST_AS_COMMAND";
 
@@ -56,6 +58,14 @@ impl Finished {
     }
 
     /// Expects this text on stdout.
+    /// Asserts that the command has passed, and has made this remark.
+    #[track_caller]
+    pub(crate) fn remark(self, kind: RemarkKind) -> Finished {
+        let ran = self.code(0);
+        kind.assert_in(&format!("{}{}", ran.out, ran.err));
+        ran
+    }
+
     #[track_caller]
     pub(crate) fn stdout(self, text: &str) -> Finished {
         assert!(has(&self.out, text), "no {text:?} in stdout:\n{}\nstderr:\n{}", self.out, self.err);

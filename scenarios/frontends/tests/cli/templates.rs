@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use crate::Test;
 use crate::image_files::{ARCHITECTURE, Project, archive};
+use crate::shell::RemarkKind;
 
 pub(crate) const TESTS: &[Test] = &[
     ("templates::each_prefix_keeps_its_rules", each_prefix_keeps_its_rules),
@@ -13,6 +14,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("templates::a_killed_command_rules_out_finally", a_killed_command_rules_out_finally),
     ("templates::mounts_merge_and_a_run_uses_one_template", mounts_merge_and_a_run_uses_one_template),
     ("templates::those_that_do_not_run_are_named", those_that_do_not_run_are_named),
+    ("templates::a_command_that_waits_for_ever_is_killed", a_command_that_waits_for_ever_is_killed),
     ("templates::a_command_can_suspend_the_faults", a_command_can_suspend_the_faults),
 ];
 
@@ -43,8 +45,15 @@ fn a_command_can_suspend_the_faults() {
     project.write("compose.yaml", COMPOSE.replace("command: sh", "user: '1234', command: sh"));
     project
         .call("fuzz s.toml --from 1 --seeds 6 -j1")
-        .code(0)
+        .remark(RemarkKind::FaultsSuspended)
+        .remark(RemarkKind::TestNodeIsClient)
         .stdout("has suspended the faults (in 6 of 6 runs)");
+}
+
+fn a_command_that_waits_for_ever_is_killed() {
+    let commands = [["parallel_driver_a", "sleep 999"], ["anytime_a", "true"]];
+    let Some(project) = project(&format!("deadline = '10s'\n{SHORT_STORM}"), &commands) else { return };
+    project.run().remark(RemarkKind::TestCommandKilled);
 }
 
 fn each_prefix_keeps_its_rules() {
@@ -132,5 +141,5 @@ fn those_that_do_not_run_are_named() {
     project.run().code(64).stderr("s.toml:2: unknown test template `mian`, did you mean `main`?");
     project.call("run compose.yaml --seed 1").code(64).stderr("needs a command whose name begins");
     project.write("s.toml", "compose = 'compose.yaml'\n[[client]]\nname = 'tests'\nrun = 'busybox true'");
-    project.run().code(0).stdout("did not run, because the story has its own clients");
+    project.run().remark(RemarkKind::TemplatesSkipped);
 }

@@ -3,7 +3,7 @@
 use crate::Test;
 use crate::executables::{story, story_as_written};
 use crate::phases::{NODE, SET};
-use crate::shell::{Finished, call, has};
+use crate::shell::{Finished, RemarkKind, call, has};
 
 pub(crate) const TESTS: &[Test] = &[
     ("untested::the_key_edition_is_ignored", the_key_edition_is_ignored),
@@ -79,8 +79,8 @@ fn an_unlucky_operation_only_warns() {
     for (works, code) in [("[ $(cut -d. -f1 /proc/uptime) -ge $((start + 6)) ]", 0), ("false", 3)] {
         let compact = format!("*compact*) {works} && echo {{}} || echo '{{\"error\":\"busy\"}}';; *add*)");
         let script = format!("start=$(cut -d. -f1 /proc/uptime)\n{}", SET.replace("*add*)", &compact));
-        execute(&toml, &script, FUZZ)
-            .map(|ran| ran.code(code).stdout("no `compact` of the workload was answered"));
+        let Some(ran) = execute(&toml, &script, FUZZ) else { return };
+        RemarkKind::RareOperationUnanswered.assert_in(&ran.code(code).out);
     }
 }
 
@@ -91,6 +91,7 @@ fn an_unlucky_action_only_warns() {
     for (command, code) in [("[ ! -e busy ]", 0), ("[ ! -e late ] && mkdir moved", 0), ("false", 3)] {
         let node = "[[node]]\nname = 'db'\nrun = 'sh c.sh'\nready = 'up'\n";
         let toml = format!("{node}commands.move = ['sh', '-c', '{command}']\n{faults}");
-        execute(&toml, server, FUZZ).map(|ran| ran.code(code).stdout("the action `move` never succeeded"));
+        let Some(ran) = execute(&toml, server, FUZZ) else { return };
+        RemarkKind::ActionNeverSucceeded.assert_in(&ran.code(code).out);
     }
 }

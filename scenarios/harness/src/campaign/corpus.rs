@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use super::tally::known::is_same_story;
 use super::{
-    Attachments, Campaign, FixStatus, KnownFailures, Pool, SavedRun, Shard, TimeBudget, measure_recorded,
-    stored_rate, verify,
+    Attachments, Campaign, FixStatus, KnownFailures, Pool, Reproduction, SavedRun, TimeBudget,
+    measure_recorded, stored_rate, verify,
 };
-use crate::outcome::{Failure, names_story_file};
+use crate::outcome::{Failure, Remark, names_story_file};
 use crate::run::Catalog;
 use crate::run::inputs::{self, TrustedStories};
 use crate::story::Story;
@@ -17,7 +17,13 @@ use crate::support::claims::resolve;
 use crate::support::{CommandError, counted, print_wrapped_note};
 
 /// The time for checking that one saved finding is fixed, by making runs similar to it.
-pub(crate) const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
+const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
+
+/// Returns the time for the runs that decide whether a finding of a corpus is fixed. If its rate says how many must pass,
+/// too few leave the campaign undecided, so they get ten times as long as measuring that rate could take.
+pub(crate) fn search_time(baseline: &Reproduction) -> TimeBudget {
+    SEARCH_TIME.map(|time| if baseline.needed_tries().is_some() { 10 * time } else { time })
+}
 
 #[derive(Default)]
 pub(super) struct Corpus {
@@ -27,9 +33,11 @@ pub(super) struct Corpus {
     without_story: usize,
     /// The number of findings of planted bugs, which are expected to fail.
     planted: usize,
-    /// Whether no shard can run any of the findings, and at least one names a story that no longer exists. Findings of
-    /// existing stories outside this campaign are no problem, since several campaigns may share a corpus.
-    pub(super) is_orphaned: bool,
+    /// Whether a finding names a story that no longer exists. Findings of existing stories outside this campaign are no
+    /// problem, since several campaigns may share a corpus.
+    pub(super) has_orphan: bool,
+    /// The stories with a finding that passes, but is not shown to be fixed.
+    pub(super) undecided_stories: BTreeSet<String>,
     /// The findings that did not run, or that passed without being shown to be fixed: the reason for each file.
     pub(super) unverified: BTreeMap<String, String>,
     /// Whether a finding that is shown to be fixed gets a note too.
@@ -46,29 +54,17 @@ impl Campaign {
 }
 
 impl Corpus {
-    /// Reads the findings of `folder` that belong to this shard of the campaign and to one of the `chosen`
-    /// stories. Prints a note for each finding whose story is not among `all`.
-    pub(super) fn read(
-        folder: &Path,
-        all: &[Story],
-        chosen: &[&Story],
-        shard: Shard,
-    ) -> Result<Corpus, CommandError> {
+    /// Reads the findings of `folder` that belong to one of the `chosen` stories. Prints a note for each finding whose
+    /// story is not among `all`. Each shard reads all of them, since the jobs of a matrix may test different builds.
+    pub(super) fn read(folder: &Path, all: &[Story], chosen: &[&Story]) -> Result<Corpus, CommandError> {
         let mut corpus = Corpus { folder: folder.to_owned(), ..Corpus::default() };
-        let mut has_runnable = false;
-        let mut has_orphan = false;
-        for (n, path) in (0..).zip(json_files(folder)?) {
+        for path in json_files(folder)? {
             let finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
             let name = story_near(&path, &finding.story);
             let story = chosen.iter().find(|story| is_same_story(story.name(), &name));
             let is_file = names_story_file(&name) && Path::new(&name).is_file();
             let is_gone = !is_file && all.iter().all(|story| story.name() != finding.story);
             let is_planted = finding.bug.is_some();
-            has_runnable |= !is_planted && story.is_some();
-            has_orphan |= !is_planted && is_gone;
-            if !shard.has(n) {
-                continue;
-            }
             let why = if is_planted {
                 corpus.planted += 1;
                 "it is of a planted bug".to_owned()
@@ -77,6 +73,7 @@ impl Corpus {
                 continue;
             } else if is_gone {
                 corpus.without_story += 1;
+                corpus.has_orphan = true;
                 let why = format!(
                     "there is no story `{}`; if it was renamed, change `story` in this file",
                     finding.story
@@ -86,9 +83,11 @@ impl Corpus {
             } else {
                 format!("its story `{}` is not in this campaign", finding.story)
             };
-            corpus.unverified.insert(path.display().to_string(), format!("not run: {why}"));
+            corpus
+                .unverified
+                .insert(path.display().to_string(), Remark::FindingNotRun { why: &why }.to_string());
         }
-        Ok(Corpus { is_orphaned: has_orphan && !has_runnable, ..corpus })
+        Ok(corpus)
     }
 
     /// Returns whether the corpus holds fixed bugs. It does not if the campaign saves all its `findings` there.
@@ -117,6 +116,7 @@ impl Corpus {
             // The build that saved a finding must fail again. If it does not, the cause cannot be a fix.
             if let Some(why) = finding.why_unexplained(path, &replay) {
                 undecided.insert(path.display().to_string(), why);
+                self.undecided_stories.insert(finding.story.clone());
             }
             let recurs = !replay.failures.is_empty() && finding.is_repeated_by(&replay);
             let fails =
@@ -138,6 +138,7 @@ impl Corpus {
                     on_failure(finding, failed_run.clone())?;
                 } else if !is_fixed {
                     undecided.insert(path.display().to_string(), status.to_string());
+                    self.undecided_stories.extend(status.lacks_evidence().then(|| finding.story.clone()));
                 }
             } else if !fails {
                 warn_of_unused_streams(finding, path, pool)?;
@@ -206,7 +207,7 @@ fn try_similar_runs(
     }
     let baseline = measured.unwrap_or_else(|| stored_rate(finding, path));
     // `None` lets the baseline decide how many runs must pass, and `drop` discards the progress notes.
-    let status = verify(finding, &baseline, None, pool, SEARCH_TIME, &drop)?;
+    let status = verify(finding, &baseline, None, pool, search_time(&baseline), &drop)?;
     Ok(if is_only_upgraded { status.into_unchanged() } else { status })
 }
 

@@ -35,7 +35,9 @@ pub(crate) fn shard_of_environment(
     }
     found.extend(slurm(environment)?);
     for (index, first, total) in SCHEDULERS {
-        let Some(job) = number(environment, index)? else { continue };
+        let Some(job) = number(environment, index)?.filter(|_| !is_job_of_matrix(environment, index)) else {
+            continue;
+        };
         let Some(of) = number(environment, total)? else {
             return Err(format!(
                 "{index} is set, but {total} is not, so the number of shards is unknown; set it, or use --shard I/N (1/1 is \
@@ -53,6 +55,18 @@ pub(crate) fn shard_of_environment(
             "{variable} says that this is shard {shard} of the campaign, {contradicting} that it is shard {other}; unset one of \
              them, or use --shard I/N"
         )),
+    }
+}
+
+/// Returns whether the variable `index` numbers the jobs of a matrix. These test different things, so each needs all seeds.
+fn is_job_of_matrix(environment: JobEnvironment<'_>, index: &str) -> bool {
+    match index {
+        // GitLab calls a shard `fuzz 2/4`, and a job of a matrix `fuzz: [value]`.
+        "CI_NODE_INDEX" => text(environment, "CI_JOB_NAME").is_some_and(|name| name.ends_with(']')),
+        "SYSTEM_JOBPOSITIONINPHASE" => {
+            text(environment, "SYSTEM_PARALLELEXECUTIONTYPE").is_some_and(|kind| kind == "MultiConfiguration")
+        }
+        _ => false,
     }
 }
 
@@ -138,6 +152,12 @@ mod tests {
             &[("CIRCLE_NODE_INDEX", "0"), ("CIRCLE_NODE_TOTAL", "1")],
             &[("SYSTEM_JOBPOSITIONINPHASE", "1"), ("SYSTEM_TOTALJOBSINPHASE", "1")],
             &[("STORMGLASS_SHARD", "")],
+            &[("CI_NODE_INDEX", "2"), ("CI_NODE_TOTAL", "4"), ("CI_JOB_NAME", "fuzz: [raft 2/4]")],
+            &[
+                ("SYSTEM_JOBPOSITIONINPHASE", "2"),
+                ("SYSTEM_TOTALJOBSINPHASE", "4"),
+                ("SYSTEM_PARALLELEXECUTIONTYPE", "MultiConfiguration"),
+            ],
         ] {
             assert_eq!(read(only_job), Ok(None), "{only_job:?}");
         }

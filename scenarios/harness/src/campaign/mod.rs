@@ -52,7 +52,7 @@ use admission::{AssignedRun, BudgetGate, StoryCost};
 pub(crate) use budget::BudgetClock;
 pub use budget::TimeBudget;
 use corpus::Corpus;
-pub(crate) use corpus::{SEARCH_TIME, continue_past_known, story_near, unused_streams};
+pub(crate) use corpus::{continue_past_known, search_time, story_near, unused_streams};
 pub use finding::manifest_of;
 pub(crate) use finding::{
     Attachments, SavedRun, file_name, free_path, ids_of, read_finding, replayable_manifest,
@@ -198,7 +198,7 @@ impl Campaign {
                 file.display()
             )));
         }
-        let read = |corpus: &PathBuf| Corpus::read(corpus, stories, &chosen, state.plan.shard_or_whole());
+        let read = |corpus: &PathBuf| Corpus::read(corpus, stories, &chosen);
         let corpus = state.corpus.as_ref().map(read).transpose()?;
         let folder = file.parent().unwrap_or(Path::new("")).to_owned();
         if state.plan.records_coverage {

@@ -48,7 +48,8 @@ impl Campaign {
             self.count_corpus_run(failed, &fixed, known, report)
         })?;
         for tally in &mut self.state.tallies {
-            tally.corpus_orphaned = corpus.is_orphaned;
+            tally.has_unverified_finding =
+                corpus.has_orphan || corpus.undecided_stories.contains(&tally.story);
         }
         self.state.corpus_skipped = corpus.unverified;
         self.state.cpu_ms = cpu_ms();

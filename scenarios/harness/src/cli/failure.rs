@@ -36,6 +36,8 @@ pub(crate) struct HandledFailure {
     pub(crate) outcome: RunResult,
     /// What the failure needs, and how far that is minimal, if it was to be shrunk.
     pub(crate) shrunk: Option<CommandResult<(RunSize, Minimality)>>,
+    /// The faults that the failure is shown to need, and how to leave them out.
+    pub(crate) advice: Vec<String>,
     pub(crate) finding: Option<PathBuf>,
     /// The events that matter most.
     pub(crate) excerpt: TraceExcerpt,
@@ -82,8 +84,10 @@ impl FailureJob<'_> {
             Ok(write_atomically(&page, html.as_bytes())?)
         };
         let (page, excerpt) = (write_page(), excerpt_of_trace(&outcome, summary, trace).unwrap_or_default());
+        let is_proved = matches!(&shrunk, Some(Ok(shrunk)) if shrunk.needs_its_faults);
+        let advice = if is_proved { crate::report::needed_fault_lines(&outcome) } else { Vec::new() };
         let shrunk = shrunk.map(|shrunk| shrunk.map(|it| (it.after, it.minimal)));
-        Ok(HandledFailure { outcome, shrunk, finding, excerpt, page })
+        Ok(HandledFailure { outcome, shrunk, advice, finding, excerpt, page })
     }
 }
 
@@ -142,7 +146,7 @@ pub fn save_failure(
     let (finding, reference) =
         (Some(free_path(path.with_extension("min.json"), &ids)), shell_word(&path.to_string_lossy()));
     let job = FailureJob { stories, request, focus: None, budget, finding, reference, page: page.clone() };
-    let HandledFailure { outcome, shrunk, finding, excerpt, page: written } = job.handle(&mut |_| {})?;
+    let HandledFailure { outcome, shrunk, finding, excerpt, page: written, .. } = job.handle(&mut |_| {})?;
     let (Some(shrunk_path), Some(Ok((size, minimal)))) = (finding, &shrunk) else {
         shrunk
             .and_then(Result::err)

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::outcome::Remark;
 use crate::support::{CommandError, CommandResult, printable};
 
 /// The usual names of a corpus, which may be missing because git stores no empty folder.
@@ -39,7 +40,7 @@ fn missing(flag: &str, path: &Path, consequence: &str) -> CommandResult<Option<S
     if let Some(similar) = siblings.filter(|path| is_similar(path)).min() {
         return Err(CommandError::usage(printable(&format!("{text}; did you mean {}?", similar.display()))));
     }
-    Ok(Some(format!("{text}, so {consequence}")))
+    Ok(Some(Remark::MissingInput { flag, path: &path.display().to_string(), consequence }.to_string()))
 }
 
 fn is_absent(path: &Path) -> bool {

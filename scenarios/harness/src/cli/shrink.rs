@@ -324,6 +324,8 @@ impl ShrinkCommand {
         }
         lines.push(conclusion(shrunk, is_costly));
         lines.extend(on_ext4.map(|it| it.to_string()));
+        let proved = shrunk.finding.expected.as_ref().filter(|_| shrunk.needs_its_faults);
+        lines.extend(proved.into_iter().flat_map(report::needed_fault_lines));
         wrapped(&printable(&lines.join("\n")), 2)
     }
 

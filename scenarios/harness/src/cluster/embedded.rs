@@ -20,7 +20,7 @@ use tokio::sync::oneshot;
 use super::caller::{CallError, UserFunctions};
 use super::library::{CallQueue, Library, LibraryCall};
 use super::{Change, Cluster, ConnectionMode, Membership, OpError, Remote, Workload};
-use crate::outcome::restart_warning;
+use crate::outcome::Remark;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
 
@@ -337,7 +337,7 @@ impl<H: Send + Sync + 'static> Embedded<H> {
             }
             Err(OpError::Other(_) | OpError::Unknown) => {
                 if link.is_alive(world) && operator.is_some_and(|operator| operator.note_failed_call(node)) {
-                    context.evidence.note_outage(restart_warning(&world.name(node)));
+                    context.evidence.note_outage(Remark::OnlyRestartCures { servers: &world.name(node) });
                 }
             }
             Err(OpError::Refused) => {}

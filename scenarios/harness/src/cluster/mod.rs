@@ -38,7 +38,7 @@ pub use self::administration::Change;
 pub use self::caller::OpError;
 use self::caller::{OnServer, UserFunctions, on_server};
 pub use self::embedded::Embedded;
-use self::engine::{AdviceSyntax, DEADLINE, Pace, Strictness};
+use self::engine::{DEADLINE, Pace, Strictness};
 pub use self::invariant::Invariant;
 pub use self::workload::built_in::Consistency;
 pub use self::workload::custom::Record;
@@ -169,7 +169,6 @@ impl Stage {
                 is_strict: true,
                 partial_outages: PartialOutages::Auto,
                 // Only a test that is not strict gets advice.
-                syntax: AdviceSyntax::Toml,
             },
             has_static_state: false,
             pending_call: Rc::new(|| None),

@@ -18,7 +18,7 @@ use super::misfits::MisfitAnswers;
 use crate::Stage;
 use crate::history::access::{Verb, accesses, canonical, is_refusal};
 use crate::history::{CheckRules, Decision, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
-use crate::outcome::{Failure, MissingEvidence, verdict};
+use crate::outcome::{Failure, MissingEvidence, Remark, verdict};
 use crate::recovery::{Attempt, DataAccess, OpEnding};
 use crate::support::span;
 use crate::workloads::checking::{CheckContext, CheckResult, Completeness, check, export};
@@ -254,6 +254,7 @@ impl RunHistory {
         let circumstances = CheckContext {
             storm_ended_at: self.stage.context().faults.storm_ended_at(),
             final_from: final_from.map(|time| time.as_nanos() as u64),
+            disks: self.stage.context().evidence.disks(),
             ..completeness.into()
         };
         let history = self.checked.borrow();
@@ -322,7 +323,7 @@ impl CheckResult {
         for anomaly in &self.allowed {
             match anomaly.kind {
                 Kind::NoRead => evidence.add_gap(MissingEvidence::NoRead),
-                kind => evidence.note(format!("the history has the allowed anomaly `{kind}`")),
+                kind => evidence.note(Remark::AllowedAnomaly { kind: kind.name() }),
             }
         }
         if let Some(dispute) = self.dispute {

@@ -110,6 +110,17 @@ pub struct AppliedFault {
     pub(crate) is_at_crash_point: bool,
 }
 
+impl AppliedFault {
+    /// Makes this a crash of the same servers, which lasts as long, or else is brief and begins where the fault ended.
+    pub(crate) fn turn_into_crash(&mut self, is_at_end: bool) {
+        self.kind = Kind::Crashes;
+        if is_at_end {
+            (self.at, self.after) = (self.end, self.until.take());
+            self.end += Duration::from_millis(100);
+        }
+    }
+}
+
 /// A completed wait, recorded so that another run can repeat it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct FinishedWait {

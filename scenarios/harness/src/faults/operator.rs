@@ -12,12 +12,16 @@ use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, task};
 
 use super::active;
-use super::state::{LiveRestarts, StormState};
+use super::state::{LiveRestarts, StormState, Treatment};
 
 const POLL: Duration = Duration::from_secs(1);
 
 /// How long an embedded library may fail its calls after a disk error, in case it resumes by itself.
 const LIBRARY_RECOVERY: Duration = Duration::from_secs(3);
+
+/// A server is silent after this many consecutive requests without a reply, or after one that has waited so long.
+const SILENT_REQUESTS: u32 = 3;
+const SILENT_WAIT: Duration = Duration::from_secs(20);
 
 #[derive(Clone)]
 pub(crate) struct Operator {
@@ -93,6 +97,41 @@ impl Operator {
 
     pub(crate) fn note_successful_call(&self, library: NodeId) {
         self.shared.borrow_mut().operator.refusing_since.remove(&library);
+    }
+
+    /// Notes how a server has treated a request.
+    pub(crate) fn note_treatment(&self, server: NodeId, treatment: Treatment) {
+        let latest = &mut self.shared.borrow_mut().operator.treatments;
+        match (latest.remove(&server), treatment) {
+            _ if !self.world.had_disk_fault(server) => {}
+            (Some(Treatment::Silent(earlier)), Treatment::Silent(more)) => {
+                _ = latest.insert(server, Treatment::Silent(earlier + more))
+            }
+            _ => _ = latest.insert(server, treatment),
+        }
+    }
+
+    /// Returns the `unrestarted` servers that leave requests unanswered. If another one refuses work, they may be waiting
+    /// for it, and so none is returned.
+    pub(crate) fn silent(&self) -> Vec<NodeId> {
+        let (mut servers, latest) = (self.unrestarted(), self.shared.borrow().operator.treatments.clone());
+        let is_silent = |server: &NodeId| {
+            matches!(latest.get(server), Some(Treatment::Silent(SILENT_REQUESTS..)))
+                || self.holds_request(*server)
+        };
+        let has_refusal =
+            servers.iter().any(|it| latest.get(it) == Some(&Treatment::Refused) && !is_silent(it));
+        servers.retain(|server| !has_refusal && is_silent(server));
+        servers
+    }
+
+    /// Returns whether an executable has long had a request for whose answer a client waits, and has answered no other.
+    fn holds_request(&self, server: NodeId) -> bool {
+        let (world, answered_at) = (self.world, self.world.served(server).last_answer_at);
+        world.connection_ends().iter().any(|end| {
+            let is_waiting = end.peer == server && end.is_outgoing && end.is_open && end.is_awaited;
+            is_waiting && end.is_unanswered() && end.used_at.max(answered_at) + SILENT_WAIT <= world.now()
+        })
     }
 
     /// Returns the servers that have had a disk error, and whose programs still run.

@@ -45,6 +45,17 @@ impl Script {
         }
     }
 
+    /// Removes the faults of one kind that occur at a rate. Returns whether there were any.
+    pub(crate) fn remove_background(&mut self, kind: crate::weather::Kind) -> bool {
+        let before = self.rates.clone();
+        self.edit(|Script { rates, .. }| {
+            rates.disks.retain(|rate| rate.kind != kind);
+            rates.recoveries.retain(|rate| rate.kind != kind);
+            rates.crash_points.iter_mut().for_each(|point| point.power &= point.kind() != kind);
+        });
+        self.rates != before
+    }
+
     /// Removes the loss of a lossy network, for a run that no longer has that condition.
     pub(crate) fn remove_lasting_loss(&mut self) {
         if self.rates.link == Some(crate::weather::lossy_link()) {

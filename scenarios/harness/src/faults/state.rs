@@ -2,7 +2,7 @@
 //! `story/context/faults/mod.rs` owns it, and shares it with the injector.
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -35,7 +35,9 @@ pub(crate) struct StormState {
     pub(crate) record: FaultLog,
     pub(crate) losses: DataLosses,
     /// The servers that were killed because they did not stop in time after SIGTERM, until their exit is recorded.
-    pub(crate) overdue: BTreeSet<NodeId>,
+    pub(crate) overdue: BTreeMap<NodeId, OverdueStop>,
+    /// The times that servers may need to stop, if the story sets them.
+    pub(crate) stop_timeouts: BTreeMap<NodeId, Duration>,
     /// The nodes of embedded libraries, which get as much time to close as executables.
     pub(crate) libraries: Vec<NodeId>,
     pub(crate) final_restart: Option<FinalRestart>,
@@ -60,6 +62,25 @@ impl StormState {
     }
 }
 
+/// Why a server has not ended after its stop signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OverdueStop {
+    /// The signal has no effect on it.
+    Ignored,
+    /// It has got the signal, and still ran after this time.
+    Hung(Duration),
+}
+
+/// How a server has treated the latest requests since its disk error.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Treatment {
+    Answered,
+    /// It has replied with an error, or has closed the connection.
+    Refused,
+    /// This many consecutive requests got nothing.
+    Silent(u32),
+}
+
 /// When the operator restarts a server that has had a disk error and still runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LiveRestarts {
@@ -81,6 +102,9 @@ pub(crate) struct OperatorState {
     /// The servers that the operator looks after.
     pub(super) servers: Vec<NodeId>,
     pub(super) is_watching: bool,
+    /// Whether the story says that a server may hang after a disk error.
+    pub(crate) allows_silence: bool,
+    pub(super) treatments: BTreeMap<NodeId, Treatment>,
     /// For each embedded library whose calls fail since a disk error, the time of the first such call.
     pub(super) refusing_since: BTreeMap<NodeId, Duration>,
 }
@@ -123,7 +147,7 @@ pub struct Failover {
 #[derive(Default)]
 pub(crate) struct WorkloadProgress {
     /// The number of acknowledged writes.
-    pub(super) writes: u64,
+    pub(crate) writes: u64,
     /// The latest time at which a write began that has been acknowledged.
     pub(crate) written_at: Cell<Duration>,
     /// A sender that is dropped at the next acknowledged write, which wakes the injector.

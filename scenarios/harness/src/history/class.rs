@@ -36,7 +36,7 @@ impl AnomalyClass {
             AnomalyClass::Isolation(phenomenon) => phenomenon.name(),
             AnomalyClass::Workload(kind) => kind.name(),
         };
-        Some(FailureSignature::Anomaly { class: class.to_owned() })
+        Some(FailureSignature::Anomaly { class: class.to_owned(), fate: None })
     }
 
     fn explains(self, other: AnomalyClass) -> bool {

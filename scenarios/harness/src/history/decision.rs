@@ -5,7 +5,7 @@ use stormglass_checker::{
     self as checker, Budget, ClientNames, Counterexample, Explainer, Model, describe_lost_writes,
 };
 
-use super::{AnomalyClass, CheckRules, FoundAnomaly, IndexedOp, symptoms};
+use super::{AnomalyClass, CheckRules, FoundAnomaly, IndexedOp, ServerDisks, symptoms};
 use crate::outcome::Failure;
 
 /// What a checker has found.
@@ -42,7 +42,12 @@ impl From<CheckVerdict> for Decision {
 
 impl Decision {
     /// Returns a failure for each symptom or independent anomaly. Reads from the time `final_from` on are final.
-    pub(crate) fn failures(&self, rules: &CheckRules, final_from: Option<u64>) -> Vec<Failure> {
+    pub(crate) fn failures(
+        &self,
+        rules: &CheckRules,
+        final_from: Option<u64>,
+        disks: &ServerDisks,
+    ) -> Vec<Failure> {
         let Decision { conclusion, classes, remarks, entries, .. } = self;
         let with_remarks =
             |text: &String| remarks.iter().fold(text.clone(), |text, remark| text + "\n" + remark);
@@ -51,10 +56,14 @@ impl Decision {
             CheckVerdict::Failed(failure) => vec![(**failure).clone()],
             CheckVerdict::Undecided(why) => vec![rules.undecided(&with_remarks(why))],
             CheckVerdict::Violated(why) if rules.claims_linearizability() => {
-                symptoms::split(rules.violated(&with_remarks(why)), entries, final_from)
+                symptoms::split(rules.violated(&with_remarks(why)), entries, final_from, disks)
             }
             CheckVerdict::Violated(why) => {
-                rules.violated(&with_remarks(why)).split(AnomalyClass::signatures(classes))
+                let witness = rules
+                    .beyond_jepsen(classes)
+                    .iter()
+                    .fold(with_remarks(why), |text, line| text + "\n" + line);
+                rules.violated(&witness).split(AnomalyClass::signatures(classes))
             }
         }
     }

@@ -61,6 +61,11 @@ pub struct DueWrites {
 }
 
 impl CheckRules {
+    /// Returns whether the checker notices a lost write by itself, but names only the cycles that it causes.
+    fn is_strict_isolation(&self) -> bool {
+        matches!(self.level, Level::StrictSerializable | Level::StrongSnapshotIsolation)
+    }
+
     /// Returns `None` if final reads need not or cannot be compared with the writes.
     fn data_type(&self) -> Option<DataType> {
         use Workload::{Bank, Broadcast, GSet, Kafka, Set, SetFull};
@@ -72,10 +77,8 @@ impl CheckRules {
         }
         let order = match self.level {
             // At these levels, the checker itself notices a lost write.
-            Level::Linearizable
-            | Level::Convergence
-            | Level::StrictSerializable
-            | Level::StrongSnapshotIsolation => return None,
+            Level::Linearizable | Level::Convergence => return None,
+            Level::StrictSerializable | Level::StrongSnapshotIsolation => WriteOrder::RealTime,
             Level::MonotonicReads | Level::WritesFollowReads | Level::ReadUncommitted => WriteOrder::Unknown,
             Level::ReadCommitted => WriteOrder::Observed,
             Level::Sequential
@@ -108,6 +111,11 @@ impl CheckRules {
     /// Indexes the writes of a history for the comparison with its final reads. Returns `None` if the checker itself
     /// notices every lost write, or if the data type is unknown.
     pub fn due_writes(&self, history: &[Operation]) -> Option<DueWrites> {
+        if self.is_strict_isolation() { None } else { self.index_writes(history) }
+    }
+
+    /// Does the same, also for the levels of transactions at which the checker notices a lost write.
+    pub(crate) fn index_writes(&self, history: &[Operation]) -> Option<DueWrites> {
         let data_type = self.data_type()?;
         // Reads keep their positions, but their results, which may be long, are not converted.
         let empty = |op| IndexedOp { span: OpSpan::of(op), effects: Vec::new(), description: String::new() };

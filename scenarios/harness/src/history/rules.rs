@@ -2,7 +2,7 @@
 
 use stormglass_checker::workloads::{Kind, Operation, Settings, Workload};
 
-use super::{BuiltIn, Level, ModelName, changes};
+use super::{AnomalyClass, BuiltIn, Level, ModelName, changes};
 
 /// The rules of a check, in the form that Rust tests, story files, Maelstrom tests, recordings and exports share.
 #[derive(Clone)]
@@ -32,7 +32,7 @@ pub struct CheckRules {
 pub enum Producer {
     RustTest,
     StoryFile,
-    /// Its verdicts are those of Maelstrom's checkers, which see all failed operations.
+    /// As in Maelstrom, its checkers see all failed operations.
     Maelstrom,
     /// A recording or an export.
     File,
@@ -116,21 +116,36 @@ impl CheckRules {
         settings.allowed.clone_from(&self.allow);
         settings.forbidden.clone_from(&self.forbid);
         settings.level = self.level.isolation().unwrap_or(settings.level);
-        // Unless the rules name it, reading a refused write is as wrong as reading what no client wrote.
-        let is_named = self.allow.contains(&Kind::AbortedRead) || self.forbid.contains(&Kind::AbortedRead);
-        if let Some(workload) = self.own_workload()
-            && !is_named
-            && self.producer != Producer::Maelstrom
-        {
-            let is_allowed =
-                self.allow.contains(&Kind::Unexpected) || workload.allows().contains(&Kind::Unexpected);
-            if is_allowed && !self.forbid.contains(&Kind::Unexpected) {
-                settings.allowed.push(Kind::AbortedRead);
-            } else {
-                settings.forbidden.push(Kind::AbortedRead);
-            }
+        // Reading a refused write is no worse than reading what no client wrote.
+        if self.allow.contains(&Kind::Unexpected) && !self.forbid.contains(&Kind::AbortedRead) {
+            settings.allowed.push(Kind::AbortedRead);
+        }
+        // These histories repeat their final reads until a replica has caught up, and `read_back` examines the last.
+        if self.producer != Producer::Maelstrom && !self.forbid.contains(&Kind::Diverged) {
+            settings.allowed.push(Kind::Diverged);
         }
         settings
+    }
+
+    /// If Jepsen would accept a history with these violations, says so, and how to allow them.
+    pub fn beyond_jepsen(&self, classes: &[AnomalyClass]) -> Option<String> {
+        let workload = self.own_workload()?;
+        let name = |class: &AnomalyClass| match class {
+            AnomalyClass::Workload(kind) if workload.forbids_beyond_jepsen().contains(kind) => Some(*kind),
+            _ => None,
+        };
+        let kinds: Vec<_> =
+            classes.iter().map(name).collect::<Option<_>>().filter(|_| !classes.is_empty())?;
+        let names = Vec::from_iter(kinds.iter().map(|kind| kind.name()));
+        let declaration = match self.producer {
+            Producer::StoryFile => format!("allow = {names:?} to [check]"),
+            Producer::RustTest => {
+                let paths = Vec::from_iter(kinds.iter().map(|kind| format!("Anomaly::{kind:?}")));
+                format!("`.allow([{}])` to the workload", paths.join(", "))
+            }
+            Producer::Maelstrom | Producer::File => format!("--allow {}", names.join(",")),
+        };
+        Some(format!("Jepsen and Maelstrom accept this; to do the same, add {declaration}"))
     }
 
     /// Returns the arguments of `stormglass check` for all rules but `allow`, which files store under a key of its own.

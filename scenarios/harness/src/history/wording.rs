@@ -98,7 +98,14 @@ impl CheckRules {
         };
         let witness = match self.producer {
             Producer::File => format!("{kind}: {sentence}"),
-            Producer::Maelstrom => format!("final reads lack acknowledged writes\n{kind}: {sentence}"),
+            Producer::Maelstrom => {
+                let advice = if kind == Kind::Diverged {
+                    "\nMaelstrom accepts this, and so does `--allow diverged`"
+                } else {
+                    ""
+                };
+                format!("final reads lack acknowledged writes\n{kind}: {sentence}{advice}")
+            }
             Producer::RustTest => format!(
                 "{kind}: {sentence}\nif {condition}, add `.allow([Anomaly::{kind:?}])` to the workload"
             ),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Baseline, Experiment, Measurement, is_default};
+use super::{Baseline, DiskUse, Experiment, Measurement, is_default};
 
 /// What a control has shown. A control that is missing or was cut off gives `Unknown`, which proves nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -31,12 +31,24 @@ pub struct Controls {
     /// Whether the setup can run twice. It is `None` until a seed wants to disturb the setup.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) repeats_setup: Option<Answer>,
+    /// Whether the rehearsal passes if all servers crash at once. It is `None` until a seed needs to know.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) survives_outage: Option<Answer>,
     /// The settings that the rehearsal has drawn. Others may build another system.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) settings: BTreeMap<String, String>,
 }
 
 impl Controls {
+    pub(crate) fn disk_use(&self) -> DiskUse {
+        self.baseline.as_ref().map_or(DiskUse::None, |baseline| baseline.disk_use)
+    }
+
+    /// Returns whether the servers keep their data on their disks, so that all of them may be down at once.
+    pub(crate) fn is_durable(&self) -> bool {
+        self.disk_use() == DiskUse::Syncs || self.survives_outage == Some(Answer::Yes)
+    }
+
     /// Returns whether the rehearsal does better than one of these measurements.
     pub(crate) fn exceeds(&self, found: &[Measurement]) -> bool {
         self.baseline.as_ref().is_some_and(|baseline| baseline.exceeds(found))
@@ -47,6 +59,7 @@ impl Controls {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RehearsalPlan {
     pub(crate) repeats_setup: bool,
+    pub(crate) crashes_all: bool,
     /// How often an action must succeed at least, to count as repeatable.
     pub(crate) actions: u64,
     /// How often each operation has succeeded in a seed. That may use up a resource even without faults.

@@ -56,6 +56,21 @@ pub(crate) struct Baseline {
     /// The errors of those classes of requests for which a seed has asked.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) load: Vec<LoadSample>,
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub(crate) disk_use: DiskUse,
+}
+
+/// How several servers use their disks. It suggests whether their data survives when all of them are down.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum DiskUse {
+    /// They write nothing, or there is only one server.
+    #[default]
+    None,
+    /// They write something, which may be their data or a log of events.
+    Writes,
+    /// They sync about as often as clients write.
+    Syncs,
 }
 
 impl Baseline {
@@ -161,6 +176,12 @@ pub(crate) struct Suspicions {
     pub(crate) has_seen_health: bool,
     /// The servers that have had a disk error, and still run.
     pub(crate) unrestarted: Vec<String>,
+    /// Those of them that leave requests unanswered instead of refusing them.
+    pub(crate) silent: Vec<String>,
+    /// Whether the story says that a server may do so.
+    pub(crate) allows_silence: bool,
+    /// Whether some requests fail, and no control has shown whether they should work.
+    pub(crate) has_unexamined_errors: bool,
     pub(crate) is_storm_over: bool,
     /// Whether the run ended after the storm of a Rust story that makes its final reads itself.
     pub(crate) has_own_ending: bool,
@@ -184,12 +205,4 @@ pub struct RehearsalStep {
     pub answer: String,
     /// Whether it has succeeded.
     pub ok: bool,
-}
-
-/// Returns the warning about a live server that the simulated operator had to restart.
-pub(crate) fn restart_warning(server: &str) -> String {
-    format!(
-        "only a restart cured {server}, which had stayed up after a disk error (if it must recover by itself, turn \
-         the simulated `operator` off)"
-    )
 }

@@ -13,7 +13,7 @@ pub struct Failure {
     pub violation: Violation,
     /// The signature, which distinguishes this failure from others.
     pub identity: FailureSignature,
-    /// A stored failure may have this key. It is carried along, and never read.
+    /// The anomaly that the checker has named, if this failure is the loss that has caused it.
     pub(crate) former: Option<FailureSignature>,
 }
 
@@ -124,6 +124,11 @@ impl Failure {
         self.identities().map(|signature| signature.id())
     }
 
+    /// Returns the signatures that it has where its cause is unknown.
+    pub(crate) fn coarse_identities(&self) -> impl Iterator<Item = FailureSignature> {
+        self.identity.without_cause().into_iter().chain(self.former.clone())
+    }
+
     /// Returns the ids by which a file of known failures can accept this failure.
     pub(crate) fn listable_ids(&self) -> impl Iterator<Item = String> {
         let is_listable =
@@ -145,6 +150,10 @@ impl Failure {
                     == comparable(&later.violation).portable_signature()
             }
             _ if later.identities().any(|signature| signature.key() == key) => true,
+            _ if later.coarse_identities().any(|signature| signature.key() == key) => true,
+            (FailureSignature::History { .. } | FailureSignature::Anomaly { .. }, Tolerance::RealKernel) => {
+                self.coarse_identities().any(|signature| signature.key() == later.identity.key())
+            }
             (_, Tolerance::OtherBuild) => false,
             (_, Tolerance::EditedProgram) => later.identities().any(|own| own.without_message().key() == key),
             (simulated, Tolerance::RealKernel) => on_real_kernel(simulated.clone()).is_some_and(|real| {

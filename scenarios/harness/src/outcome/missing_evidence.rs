@@ -105,6 +105,18 @@ pub enum MissingEvidence {
     StateNotLocal { name: String },
     /// A larger share of some requests fails after the recovery than without faults.
     MoreErrors { requests: String, percent: u64, percent_before: u64 },
+    /// Some requests fail after the faults, and no control shows whether they should work.
+    UnexaminedErrors,
+    /// An adapter has died of an assertion or of a reply that it could not parse, so the history lacks that reply.
+    AdapterDied { name: String, error: String, class: String },
+    /// A program has reported a failed test, then a summary without failures, and has exited with 0.
+    FailedTestUnresolved { name: String, test: String },
+    /// Clients print operations, which no check examines.
+    OperationsUnchecked,
+    /// Linked processes share all their static variables.
+    SharedStatics,
+    /// Some nodes of a Maelstrom test have not answered their final reads.
+    FinalReadsUnanswered,
 }
 
 /// Something that a server or a client can do. Losing an ability explains the loss of those that are declared later.
@@ -167,6 +179,9 @@ impl MissingEvidence {
             | Self::NoOutput { .. }
             | Self::EmptyInput { .. }
             | Self::IdleServer { .. }
+            | Self::UnexaminedErrors
+            | Self::OperationsUnchecked
+            | Self::SharedStatics
             | Self::StoryUnfinished => Severity::Untested,
             Self::NeverStayedUp { .. }
             | Self::NoReplyAfterRecovery
@@ -185,6 +200,9 @@ impl MissingEvidence {
             | Self::StateNeverChanges { .. }
             | Self::StateNotLocal { .. }
             | Self::MoreErrors { .. }
+            | Self::AdapterDied { .. }
+            | Self::FailedTestUnresolved { .. }
+            | Self::FinalReadsUnanswered
             | Self::NoWriteAfterRecovery => Severity::Suspicious,
         }
     }

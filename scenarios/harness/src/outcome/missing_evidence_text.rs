@@ -298,6 +298,40 @@ impl MissingEvidence {
                 ),
                 PARTIAL_OUTAGE,
             ),
+            Self::UnexaminedErrors => text(
+                "a control shows what should work",
+                "some requests fail after the faults, and no run without faults showed whether they should work",
+                "`rehearse` shows what works",
+            ),
+            Self::AdapterDied { name, error, class } => text(
+                "an adapter reports each reply",
+                &format!("the adapter {name} died of {error}"),
+                &format!(
+                    "the history lacks the reply that caused this, which may be wrong. Let the adapter print a reply that \
+                     it cannot parse as its output, and one that was cut off as an error. If it is meant to end so, \
+                     give its [[client]] `expected-errors = [{class:?}]`"
+                ),
+            ),
+            Self::FailedTestUnresolved { name, test } => text(
+                "a failed test passes when it is run again",
+                &format!("{name} exited with 0 although it reported that {test} failed"),
+                "a later summary has no failure, but may be that of other tests; let the runner name the tests that pass",
+            ),
+            Self::OperationsUnchecked => text(
+                "the operations are checked",
+                "clients print operations, but the story has no [check] for them",
+                "add one with a `model` or a `workload`, or print them to stderr",
+            ),
+            Self::SharedStatics => text(
+                "each process has static variables of its own",
+                "the processes share all static variables, also across restarts",
+                "test with the #[global_allocator] of libc, mimalloc or jemalloc, and with symbols",
+            ),
+            Self::FinalReadsUnanswered => text(
+                "every final read succeeds",
+                "some final reads did not succeed",
+                "those nodes may lack data; Maelstrom accepts this, and so does `--allow unanswered`",
+            ),
             Self::LastWritesFailed | Self::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",
                 "writes keep failing although all faults have ended",

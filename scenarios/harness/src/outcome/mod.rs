@@ -3,6 +3,7 @@
 
 mod clue;
 mod controls;
+mod defects;
 mod examination;
 mod exercised;
 mod experiment;
@@ -16,6 +17,7 @@ mod missing_evidence;
 mod missing_evidence_text;
 mod options;
 mod phase_costs;
+mod remarks;
 pub(crate) mod result;
 mod setting_rules;
 mod signature;
@@ -34,7 +36,7 @@ pub(crate) use self::missing_evidence::Severity;
 pub use self::missing_evidence::{Ability, MissingEvidence};
 pub(crate) use self::options::RunOptions;
 pub use self::signature::{ErrorOrigin, FailureSignature};
-pub(crate) use self::signature::{HistorySymptom, ID_LENGTH};
+pub(crate) use self::signature::{HistorySymptom, ID_LENGTH, WriteFate};
 pub use self::story_kind::{COMMAND_SUFFIX, StoryKind, names_story_file};
 pub use crate::faults::actions::ActionCounts;
 pub(crate) use crate::support::is_default;
@@ -42,10 +44,11 @@ pub(crate) use crate::support::quotes::excerpt;
 pub use crate::support::quotes::{ErrorCounts, ErrorSource, QuotedError};
 pub use clue::Clue;
 pub(crate) use controls::{Answer, Controls, RehearsalPlan};
+pub use defects::is_memory_error;
 pub use examination::RehearsalStep;
 pub(crate) use examination::{
-    Baseline, Capability, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts, Suspicions,
-    WorkingShare, restart_warning,
+    Baseline, Capability, DiskUse, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts,
+    Suspicions, WorkingShare,
 };
 pub(crate) use exercised::{RunFeature, UsageCounts};
 pub(crate) use experiment::Experiment;
@@ -58,10 +61,11 @@ pub use load_sample::RequestClass;
 pub(crate) use load_sample::{Confidence, LoadSample};
 pub use mask::without_values;
 pub(crate) use phase_costs::PhaseCosts;
+pub use remarks::{Remark, RemarkKind};
 pub use result::RunResult;
 pub(crate) use setting_rules::{PinnedSettings, SettingRules};
 pub(crate) use stuck_node::StuckNode;
-pub use symptoms::{FailedTest, Symptoms, TestReport};
+pub use symptoms::{FailedTest, LaterPass, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
 
 /// The name of the check that finds a run to have tested nothing.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use super::{
-    Answer, Clue, Controls, EventCounts, Failure, FailureSignature, MissingEvidence, RunOptions, RunOrigin,
-    StoryKind, Tested, Tolerance, Verdict, Violation, ViolationKind, is_default,
+    Answer, Clue, Controls, EventCounts, Failure, FailureSignature, MissingEvidence, Remark, RunOptions,
+    RunOrigin, StoryKind, Tested, Tolerance, Verdict, Violation, ViolationKind, is_default,
 };
 use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::support::{printable, shell_word};
@@ -97,7 +97,13 @@ impl RunResult {
             false => Answer::Unknown,
         };
         let baseline = self.examination.rehearsal.baseline.clone();
-        Controls { baseline, passes, repeats_setup: None, settings: self.settings.clone() }
+        Controls {
+            baseline,
+            passes,
+            repeats_setup: None,
+            survives_outage: None,
+            settings: self.settings.clone(),
+        }
     }
 
     /// Returns whether the run has reached its last checks, or the time at which it was to be cut off.
@@ -108,9 +114,24 @@ impl RunResult {
     }
 
     /// Adds a warning that remains if the seed is executed again.
-    pub(crate) fn warn_of_outage(&mut self, warning: &str) {
-        self.tested.notes.insert(warning.to_owned(), 1);
-        self.examination.suspicions.warnings.insert(warning.to_owned());
+    pub(crate) fn warn_of_outage(&mut self, remark: Remark<'_>) {
+        self.keep_warning(remark.to_string());
+    }
+
+    /// Does the same for the text of a remark that another execution has made.
+    pub(crate) fn keep_warning(&mut self, text: String) {
+        self.tested.notes.insert(text.clone(), 1);
+        self.examination.suspicions.warnings.insert(text);
+    }
+
+    /// Makes a run that has passed count as one that has tested nothing.
+    pub(crate) fn lacks(&mut self, gap: MissingEvidence) {
+        if self.verdict == Verdict::Holds {
+            self.verdict = Verdict::Undecided;
+            self.failures.push(super::verdict::failure_of_gap(&gap, &Default::default()));
+            self.tested.nothing = [(gap.summary(), 1)].into();
+            self.gaps.push(gap);
+        }
     }
 
     /// Creates the result of a run whose process ended before it answered.
@@ -218,6 +239,22 @@ impl RunResult {
     pub(crate) fn is_cut_short(&self) -> bool {
         let mut kinds = self.failures.iter().map(|failure| failure.violation.kind());
         kinds.any(|kind| matches!(kind, ViolationKind::OutOfTime | ViolationKind::OutOfMemory))
+    }
+
+    /// Returns whether a program of a story file does not recover after a power loss. Many servers want to be repaired by
+    /// hand then. A wrong answer is different, since it is what that fault is there to find.
+    pub(crate) fn is_down_after_power_loss(&self) -> bool {
+        use FailureSignature::{Exit, Signal, Stall};
+        let is_outage =
+            |failure: &Failure| matches!(failure.identity, Exit { .. } | Signal { .. } | Stall { .. });
+        self.has_drawn(crate::support::Kind::PowerLosses)
+            && self.profile == StoryKind::StoryFile
+            && self.failures.first().is_some_and(is_outage)
+    }
+
+    /// Returns whether a random fault of this kind has struck.
+    pub(crate) fn has_drawn(&self, kind: crate::support::Kind) -> bool {
+        self.tested.exercised.faults.get(&kind.written()).is_some_and(|runs| *runs > 0)
     }
 
     /// Returns the virtual time at the end of the run.

@@ -63,9 +63,17 @@ pub enum FailureSignature {
     /// An assertion in a program failed. The message is a constant, so even its numbers are compared.
     Assertion { message: String },
     /// The history has an anomaly of this class.
-    Anomaly { class: String },
+    Anomaly {
+        class: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        fate: Option<WriteFate>,
+    },
     /// The history is not linearizable, and shows this symptom.
-    History { symptom: HistorySymptom },
+    History {
+        symptom: HistorySymptom,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        fate: Option<WriteFate>,
+    },
     /// A role did not do what `claim` expects of it in time, or did not recover from the faults.
     Stall {
         claim: String,
@@ -101,6 +109,42 @@ pub enum HistorySymptom {
     Stale,
     /// No value is missing or invented, but writes took effect twice or in no consistent order.
     Misordered,
+}
+
+/// What the disks of the servers show about a write that a read lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WriteFate {
+    /// A power loss has dropped it.
+    Dropped,
+    /// Only a minority of the replicas had written it when it was acknowledged, such as a former leader.
+    Minority,
+    /// It was written, and no power loss has dropped it.
+    Written,
+    /// The same for a deletion, so that an old value is back.
+    Revived,
+}
+
+impl WriteFate {
+    pub(crate) fn sentence(self) -> &'static str {
+        match self {
+            Self::Dropped => "a power loss dropped it",
+            Self::Minority => "only a minority had written it",
+            Self::Written => "it had reached a disk",
+            Self::Revived => "a deleted value is back",
+        }
+    }
+
+    /// Returns the end of a key, which is part of the failure's id, and so must not change.
+    fn suffix(fate: Option<Self>) -> &'static str {
+        match fate {
+            None => "",
+            Some(Self::Dropped) => " (dropped)",
+            Some(Self::Minority) => " (minority)",
+            Some(Self::Written) => " (written)",
+            Some(Self::Revived) => " (revived)",
+        }
+    }
 }
 
 impl HistorySymptom {
@@ -155,9 +199,13 @@ impl FailureSignature {
             Self::Unexplained { role } => format!("unexplained: {role}"),
             Self::Assertion { message } => format!("claim: {message}"),
             Self::NotInitialized => "not initialized".to_owned(),
-            Self::Anomaly { class } => format!("anomaly: {class}"),
-            Self::History { symptom } => {
-                format!("linearizable: the history is linearizable: {}", symptom.name())
+            Self::Anomaly { class, fate } => format!("anomaly: {class}{}", WriteFate::suffix(*fate)),
+            Self::History { symptom, fate } => {
+                format!(
+                    "linearizable: the history is linearizable: {}{}",
+                    symptom.name(),
+                    WriteFate::suffix(*fate)
+                )
             }
             Self::Stall { claim, role, error, last_line, .. } => {
                 let error = error.as_deref().or(last_line.as_deref());
@@ -182,6 +230,33 @@ impl FailureSignature {
             *last_line = None;
         }
         self
+    }
+
+    /// Returns the signatures that this failure has where its cause is unknown: in a history from a real cluster, and
+    /// in findings and known failures that were stored without causes.
+    pub(crate) fn without_cause(&self) -> Vec<Self> {
+        use HistorySymptom::{Lost, Stale, Undone};
+        let of_history = |symptom| Self::History { symptom, fate: None };
+        match self {
+            // A loss stands for the milder symptoms of its cause.
+            Self::History { symptom: Lost, fate: Some(_) } => [Lost, Undone, Stale].map(of_history).into(),
+            Self::History { symptom: Undone, fate: Some(_) } => [Undone, Stale].map(of_history).into(),
+            Self::History { symptom, fate: Some(_) } => vec![of_history(*symptom)],
+            Self::Anomaly { class, fate: Some(_) } => {
+                vec![Self::Anomaly { class: class.clone(), fate: None }]
+            }
+            Self::Stall { error: Some(_), .. } => vec![self.clone().without_message()],
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns whether it says that the final reads lack a write.
+    pub(crate) fn is_loss(&self) -> bool {
+        match self {
+            Self::History { symptom, .. } => matches!(symptom, HistorySymptom::Lost | HistorySymptom::Undone),
+            Self::Anomaly { class, .. } => class == stormglass_checker::workloads::Kind::Lost.name(),
+            _ => false,
+        }
     }
 
     /// Returns the next of the stalls that this one stands for.

@@ -49,6 +49,22 @@ pub struct Symptoms {
     pub ignores_last_error: bool,
     /// Whether the reason is a failed assertion, a panic or a programming error, and so no deliberate exit.
     pub is_defect: bool,
+    /// Whether it is a programming error or damaged memory, which no fault excuses.
+    pub is_bug: bool,
+    /// What the output says after the failed tests.
+    pub later_pass: LaterPass,
+}
+
+/// The evidence that failed tests were run again, and have then passed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LaterPass {
+    /// There is none.
+    #[default]
+    None,
+    /// A summary without failures follows. It may be that of other tests.
+    Unnamed,
+    /// Each of them is named as having passed.
+    Named,
 }
 
 impl Symptoms {

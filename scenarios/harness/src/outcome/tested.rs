@@ -107,10 +107,10 @@ impl Tested {
     }
 
     /// Returns the file system model under which these runs lost unsynced changes or had a failed
-    /// sync, if any did. POSIX takes precedence over ext4.
+    /// sync, if any did. One that allows more takes precedence.
     pub(crate) fn file_system(&self) -> Option<FileSystem> {
         let has_struck = |model: &FileSystem| self.file_systems.contains_key(model.name());
-        [FileSystem::Posix, FileSystem::Ext4].into_iter().find(has_struck)
+        [FileSystem::Posix, FileSystem::Xfs, FileSystem::Ext4].into_iter().find(has_struck)
     }
 
     pub(crate) fn of(activity: &Activity) -> Tested {

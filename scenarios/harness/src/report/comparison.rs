@@ -3,7 +3,7 @@
 use super::overview::{FailureChange, rate};
 use super::{FailureOverview, Overview, StoryOverview, title};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally, is_same_story};
-use crate::outcome::Tolerance;
+use crate::outcome::{Remark, Tolerance};
 use crate::support::counted;
 
 impl<'a> Overview<'a> {
@@ -44,7 +44,7 @@ impl<'a> StoryOverview<'a> {
         let runs = self.tally.fully_checked_runs();
         if runs == 0 {
             let title = title(report.failure, report.outcome);
-            self.warnings.push(format!("no run reached all checks, so this was not tested again: {title}"));
+            self.warnings.push(Remark::NotTestedAgain { title: &title }.to_string());
             return;
         }
         let mut facts =

@@ -1,6 +1,6 @@
-//! Names the disk errors of a failed run. Once shrinking has kept one, it also says how to leave that kind out.
+//! Names the disk errors of a failed run. Once shrinking has shown that one is needed, it also says how to leave that kind out.
 
-use crate::outcome::{Failure, FailureSignature, RunOrigin, RunResult, StoryKind};
+use crate::outcome::{RunOrigin, RunResult, StoryKind};
 use crate::support::Kind;
 
 /// A kind of disk error that a run had.
@@ -38,49 +38,35 @@ pub(crate) fn disk_error_lines(outcome: &RunResult) -> Vec<String> {
     if !outcome.verdict.is_failure() {
         return Vec::new();
     }
-    let (mut errors, mut lines) = (DiskError::all_of(outcome), Vec::new());
+    let errors = DiskError::all_of(outcome);
     let names = errors.iter().map(DiskError::describe).collect::<Vec<_>>().join(" and ");
-    if !matches!(outcome.lineage, RunOrigin::Shrunk { .. }) {
-        let line = format!("disk errors: the run had {names}; `shrink` shows which faults the failure needs");
-        return if errors.is_empty() { lines } else { vec![line] };
-    }
+    let line = match outcome.lineage {
+        RunOrigin::Shrunk { .. } => format!("disk errors: the shrunk run has {names}"),
+        _ => format!("disk errors: the run had {names}; `shrink` shows which faults the failure needs"),
+    };
+    Vec::from_iter((!errors.is_empty()).then_some(line))
+}
+
+/// Returns the advice for a shrunk run, from which no fault can be removed, and none replaced by a plain crash.
+pub(crate) fn needed_fault_lines(outcome: &RunResult) -> Vec<String> {
+    let (mut errors, mut lines) = (DiskError::all_of(outcome), Vec::new());
+    errors.retain(|error| error.is_drawn);
     if !errors.is_empty() {
-        lines.push(format!("disk errors: shrinking could not remove {names}"));
+        let names = errors.iter().map(DiskError::describe).collect::<Vec<_>>().join(" and ");
+        lines.push(format!("shrinking could not remove {names}, or put a crash in its place"));
     }
     if errors.iter().any(|error| error.kind == Kind::SyncErrors) {
         let why = "Linux may drop the data, and still serve it from the page cache";
         lines.push(format!("  many stores do not survive a failed sync: {why}"));
     }
-    if is_down_after_power_loss(outcome) {
-        lines.push("shrinking could not remove a power loss".to_owned());
+    if outcome.is_down_after_power_loss() {
+        lines.push("shrinking could not remove a power loss, or put a crash in its place".to_owned());
         errors.push(DiskError { kind: Kind::PowerLosses, is_drawn: true });
     }
-    lines.extend(way_to_leave_out(&errors, outcome.profile));
-    lines
-}
-
-/// Returns whether a program of a story file does not recover after a power loss. Many servers want to be repaired by
-/// hand then. A wrong answer gets no advice to leave that fault out, since it is what the fault is there to find.
-fn is_down_after_power_loss(outcome: &RunResult) -> bool {
-    use FailureSignature::{Exit, Signal, Stall};
-    let is_outage =
-        |failure: &Failure| matches!(failure.identity, Exit { .. } | Signal { .. } | Stall { .. });
-    outcome.tested.exercised.faults.get(&Kind::PowerLosses.written()).is_some_and(|runs| *runs > 0)
-        && outcome.profile == StoryKind::StoryFile
-        && outcome.failures.first().is_some_and(is_outage)
-}
-
-/// Returns the edit that leaves out all these kinds. One may not be enough, since shrinking may have run out of time.
-fn way_to_leave_out(errors: &[DiskError], story_kind: StoryKind) -> Option<String> {
     let kinds = Vec::from_iter(errors.iter().map(|error| error.kind));
-    let edit = match (story_kind, errors.first()?.is_drawn) {
-        (_, true) => edit_without(&kinds, story_kind)?,
-        (StoryKind::StoryFile, false) => {
-            format!("remove it from the `sequence`; for random faults, write {}", except(&kinds))
-        }
-        _ => return None,
-    };
-    Some(format!("  if your system need not survive this, {edit}"))
+    let edit = edit_without(&kinds, outcome.profile).filter(|_| !kinds.is_empty());
+    lines.extend(edit.map(|edit| format!("  if your system need not survive this, {edit}")));
+    lines
 }
 
 /// Returns the edit with which a test's random faults lack these kinds.

@@ -2,7 +2,7 @@
 
 use super::disk_errors::edit_without;
 use crate::campaign::{FailureReport, StoryTally};
-use crate::outcome::{MissingEvidence, RunFeature, StoryKind};
+use crate::outcome::{MissingEvidence, Remark, RunFeature, StoryKind};
 use crate::support::{Kind, counted, shell_word};
 use crate::weather::conditions::Condition;
 
@@ -18,13 +18,6 @@ pub(super) fn warning(report: &FailureReport<'_>, tally: &StoryTally) -> Option<
     if !has_ended_runs || tally.runs < MIN_RUNS || 3 * group.count <= tally.runs || run.bug.is_some() {
         return None;
     }
-    let mut text = format!(
-        "failure {} ended {} of {}, and only {} reached the last checks",
-        report.failure.identity.id(),
-        group.count,
-        counted(tally.runs, "run"),
-        tally.runs.saturating_sub(tally.ended_early)
-    );
     // The rarest of the common features is the one that is most likely needed.
     let all = tally.tested.exercised.features();
     let candidates = group.common.iter().filter_map(|feature| {
@@ -33,11 +26,14 @@ pub(super) fn warning(report: &FailureReport<'_>, tally: &StoryTally) -> Option<
         Some((runs, way_around(feature, others, run.profile)?))
     });
     // If the rehearsal fails too, the runs may have a feature in common by chance.
-    match candidates.min().filter(|_| tally.rehearsal_failure().is_none()) {
-        Some((_, way)) => text += &format!(". All its runs had {way}"),
-        None => text += ". `shrink` shows what it needs",
-    }
-    Some(text)
+    let advice = &match candidates.min().filter(|_| tally.rehearsal_failure().is_none()) {
+        Some((_, way)) => format!("All its runs had {way}"),
+        None => "`shrink` shows what it needs".to_owned(),
+    };
+    let (id, runs) = (&report.failure.identity.id(), &counted(tally.runs, "run"));
+    let [count, checked] =
+        &[group.count, tally.runs.saturating_sub(tally.ended_early)].map(|it| it.to_string());
+    Some(Remark::DominantFailure { id, count, runs, checked, advice }.to_string())
 }
 
 /// Names a feature, and the edit with which no run has it. `others` are the features that other runs had.

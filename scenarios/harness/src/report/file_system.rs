@@ -1,8 +1,8 @@
-//! Tells the user which file system model (POSIX or ext4) a failed run used.
+//! Tells the user which file system model a failed run used.
 
 use stormglass_sim::fs::FileSystem;
 
-use crate::outcome::RunResult;
+use crate::outcome::{RunResult, StoryKind};
 
 /// Returns the `file system: …` line of a failure report. Returns `None` unless the run failed
 /// after losing unsynced changes or after a failed sync.
@@ -13,6 +13,15 @@ pub(crate) fn file_system_line(outcome: &RunResult) -> Option<String> {
     let model = outcome.tested.file_system()?;
     Some(match model {
         FileSystem::Ext4 => format!("file system: {model}, with its default mount options"),
+        FileSystem::Xfs => {
+            let declaration = match outcome.profile {
+                StoryKind::StoryFile => "set `file-system = \"ext4\"`",
+                _ => "call `world.set_file_system(FileSystem::Ext4)`",
+            };
+            format!(
+                "file system: {model}, where a rename does not write the file's data first; if only ext4 matters, {declaration}"
+            )
+        }
         _ => format!("file system: {model}, which allows more than ext4 does (`shrink` also tries ext4)"),
     })
 }

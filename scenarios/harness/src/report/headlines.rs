@@ -32,8 +32,12 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         }
         FailureSignature::Assertion { message } => format!("assertion failed: {message}"),
         FailureSignature::NotInitialized => "a node did not answer `init`".to_owned(),
-        FailureSignature::Anomaly { class } => format!("the history has the anomaly {class}"),
-        FailureSignature::History { symptom } => format!("{}: {}", of_claim(), symptom.sentence()),
+        FailureSignature::Anomaly { class, fate } => {
+            format!("the history has the anomaly {class}{}", of_fate(*fate))
+        }
+        FailureSignature::History { symptom, fate } => {
+            format!("{}: {}{}", of_claim(), symptom.sentence(), of_fate(*fate))
+        }
         FailureSignature::Stall { operation: Some(_), .. } => {
             format!("{}: {}", of_claim(), failing_operation(failure).unwrap_or_default())
         }
@@ -111,4 +115,8 @@ pub(super) fn witness_as_headline(violation: &Violation, profile: StoryKind) -> 
     let has_claim =
         matches!(violation.kind(), ViolationKind::Claim | ViolationKind::History | ViolationKind::Untested);
     if has_claim && profile.has_built_in_claims() { violation.witness.lines().next() } else { None }
+}
+
+fn of_fate(fate: Option<crate::outcome::WriteFate>) -> String {
+    fate.map(|fate| format!(" ({})", fate.sentence())).unwrap_or_default()
 }

@@ -24,7 +24,7 @@ pub(crate) use self::status::VerdictCounts;
 pub(crate) use crate::outcome::result::run_name;
 pub(crate) use crate::support::event_text::{event, event_at};
 pub(crate) use aliases::with_aliases;
-pub(crate) use disk_errors::disk_error_lines;
+pub(crate) use disk_errors::{disk_error_lines, needed_fault_lines};
 pub(crate) use file_system::file_system_line;
 pub use invocation::command;
 pub(crate) use junit::junit;

@@ -11,7 +11,7 @@ use super::{command, tested, title};
 use crate::campaign::{
     CampaignPlan, CampaignResult, FailureRate, FailureReport, Rejection, Shard, StoryTally, Timer,
 };
-use crate::outcome::{PinnedSettings, Verdict};
+use crate::outcome::{PinnedSettings, Remark, Verdict};
 use crate::story::Story;
 use crate::support::{counted, shell_word};
 
@@ -138,7 +138,7 @@ impl<'a> StoryOverview<'a> {
             warnings.push(warning);
         } else if tally.ended_early > 0 && !tally.known.is_empty() {
             let runs = counted(tally.ended_early, "run");
-            warnings.push(format!("{runs} ended at a failure, before the last checks"));
+            warnings.push(Remark::EndedAtKnownFailure { runs: &runs }.to_string());
         }
         warnings.extend(tally.rehearsal_warnings());
         warnings.extend(tested::warnings(&tally.tested, tally.runs));

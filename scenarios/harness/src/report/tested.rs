@@ -8,7 +8,7 @@ use stormglass_checker::Sort;
 use stormglass_sim::activity::Cost;
 
 use crate::campaign::StoryTally;
-use crate::outcome::{ActionCounts, Operations, PhaseCosts, Tested};
+use crate::outcome::{ActionCounts, Operations, PhaseCosts, Remark, Tested};
 use crate::support::quotes::RankedError;
 use crate::support::value_text::without_middle;
 use crate::support::{counted, printable, span, wrapped};
@@ -22,9 +22,6 @@ const MAX_ERROR_LINE: usize = 160;
 
 /// The maximum number of servers whose requests are printed.
 const MAX_SERVERS: usize = 7;
-
-const NO_FAULTS: &str =
-    "no fault was injected; add a storm, or call `stage.without_faults()` if none is wanted";
 
 /// Formats all details and warnings as indented lines.
 pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
@@ -182,7 +179,7 @@ pub(crate) fn notes(tested: &Tested, runs: u64) -> Vec<String> {
     // If a story has asked for faults, a line about the runs that tested nothing says why it got none.
     let lacks_faults =
         tested.exercised.passed_without_faults && tested.faults.is_empty() && tested.nothing.is_empty();
-    listed(&tested.notes, &share).chain(lacks_faults.then(|| NO_FAULTS.to_owned())).collect()
+    listed(&tested.notes, &share).chain(lacks_faults.then(|| Remark::NoFaults.to_string())).collect()
 }
 
 /// Returns what users should know although it changes no verdict: notes, exits that no fault explains, and
@@ -236,8 +233,7 @@ pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
 /// Returns the line about the features of Linux that programs asked for and did not get, if there are any.
 fn unsupported_line(tested: &Tested) -> Option<String> {
     let features: Vec<_> = tested.absent.keys().map(|feature| printable(feature)).collect();
-    (!features.is_empty())
-        .then(|| format!("unsupported, as in a kernel without them: {}", features.join(", ")))
+    (!features.is_empty()).then(|| Remark::UnsupportedFeatures { features: &features.join(", ") }.to_string())
 }
 
 /// Returns only the excused exits and the warnings of one run, for commands that print no counts.

@@ -4,11 +4,12 @@ use owo_colors::{OwoColorize, Style};
 
 use super::headlines::{failing_operation, repeated_error, witness_as_headline};
 use super::{command, title, witness};
+use crate::faults::AppliedFault;
 use crate::outcome::result::run_name;
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Verdict, ViolationKind as Kind};
 use crate::support::value_text::{cut, without_runs};
 use crate::support::{WIDTH, printable, span, wrapped};
-use crate::weather::conditions::Condition;
+use crate::weather::conditions::{Condition, Dimension};
 
 /// The maximum number of failed tests that are listed before the witness.
 const MAX_TESTS: usize = 5;
@@ -91,6 +92,7 @@ fn evidence(outcome: &RunResult) -> Vec<String> {
     lines.extend(other_failures(outcome).map(|title| format!("also: {title}")));
     lines.extend(super::file_system_line(outcome));
     lines.extend(super::disk_error_lines(outcome));
+    lines.extend(max_down_line(outcome));
     lines
 }
 
@@ -172,6 +174,25 @@ fn settings(outcome: &RunResult, is_verbose: bool) -> Option<String> {
 /// Returns the line with a run's *conditions*, such as the load that its seed drew, unless all have their defaults.
 pub(super) fn conditions(outcome: &RunResult) -> Option<String> {
     Condition::describe_all(&outcome.conditions).map(|text| format!("conditions: {text}"))
+}
+
+/// Returns how to declare that only one server may be down, if a run has failed while several were.
+fn max_down_line(outcome: &RunResult) -> Option<String> {
+    let is_drawn =
+        outcome.conditions.get(Dimension::MaxDown.name()).is_some_and(|it| it == Condition::AllDown.name());
+    let outages = || outcome.steps.iter().filter(|fault| fault.kind.restarts());
+    let overlaps = |one: &AppliedFault| {
+        let is_during =
+            |other: &AppliedFault| other.targets != one.targets && (one.at..one.end).contains(&other.at);
+        one.targets.len() > 1 || outages().any(is_during)
+    };
+    let has_overlap = outages().any(overlaps) || outcome.scripts.iter().any(|it| it.final_restart.is_some());
+    let declaration = match outcome.profile {
+        StoryKind::StoryFile => "add to [faults]: `max-down = 1`",
+        _ => "add to the weather: `.max_down(1)`",
+    };
+    (is_drawn && has_overlap)
+        .then(|| format!("if the system need only survive one outage at a time, {declaration}"))
 }
 
 /// Returns the lines about the random faults of a run.

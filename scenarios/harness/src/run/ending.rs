@@ -13,7 +13,7 @@ use super::{
 };
 use crate::faults::log::{FaultLog, FaultRecord};
 use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
-use crate::outcome::{Failure, PhaseCosts, RunResult, StoryKind, StuckNode, Verdict, Violation};
+use crate::outcome::{Failure, PhaseCosts, Remark, RunResult, StoryKind, StuckNode, Verdict, Violation};
 use crate::story::Story;
 use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
 use crate::story::context::{RunContext, SeedAndSchedule};
@@ -93,8 +93,10 @@ impl EndedRun<'_> {
         tested.exercised.passed_without_faults = lacks_faults && conclusion.verdict == Verdict::Holds;
         tested.absent = executables.absent.into_iter().map(|absent| once(absent.feature)).collect_by_insert();
         tested.file_systems.extend(file_system.map(|model| once(model.name().to_owned())));
-        tested.notes.extend(executables.throttled.iter().map(|node| once(limits::throttle_note(node))));
-        tested.notes.extend(missing_points.map(|why| once(missing_points_note(why))));
+        tested
+            .notes
+            .extend(executables.throttled.iter().map(|node| once(Remark::Throttled { node }.to_string())));
+        tested.notes.extend(missing_points.map(|why| once(Remark::NoPreemptionPoints { why }.to_string())));
         tested.shared_starts.extend(self.shared_seed.map(|seed| seed.to_string()));
         for script in &context.faults.log().scripts {
             tested.strategies.extend(script.strategies.iter().cloned().map(once));
@@ -162,8 +164,7 @@ impl EndedRun<'_> {
         for name in request.rules.settings.pinned.keys() {
             let is_condition = drawn.iter().any(|condition| condition.dimension().setting() == *name);
             if !is_condition && !context.settings().contains_key(name) {
-                let note = format!("--setting had no effect, since the story drew no setting `{name}`");
-                tested.notes.insert(note, 1);
+                tested.notes.insert(Remark::SettingUnused { name }.to_string(), 1);
             }
         }
         let weather = take_weather(&mut collected, &fault_log.entries);
@@ -218,13 +219,6 @@ impl EndedRun<'_> {
             examination: collected.examination,
         }
     }
-}
-
-fn missing_points_note(why: &str) -> String {
-    format!(
-        "races between tokio's tasks may stay hidden, because preemption points cannot be placed: {why}. \
-         `stormglass cargo test` compiles points into the program"
-    )
 }
 
 /// Describes the injected faults and the lies of Byzantine nodes, for `RunResult::weather`.

@@ -6,12 +6,6 @@ use stormglass_sim::{Finding, FindingKind};
 use super::MAX_EVENTS;
 use crate::outcome::{StoryKind, Verdict, Violation, ViolationKind};
 
-pub(super) fn throttle_note(node: &str) -> String {
-    format!(
-        "the simulator slowed {node} because it was busy, which can cause timeouts (see docs/reference/executables.md)"
-    )
-}
-
 /// If the run reached a limit, removes the simulator's report of it from `findings`, and returns what to report instead.
 pub(super) fn take_violation(
     story_kind: StoryKind,

@@ -14,7 +14,7 @@ use super::RunRequest;
 use crate::story::Story;
 use crate::story::context::{RunContext, SeedAndSchedule, planned_condition};
 use crate::support::RandomStream;
-use crate::weather::conditions::{Condition, Dimension};
+use crate::weather::conditions::Condition;
 
 /// Returns the seed with which the world of a run boots.
 pub(super) fn boot_seed(story: &Story, request: &RunRequest) -> u64 {
@@ -44,16 +44,21 @@ impl SeedAndSchedule {
 
 /// Predicts whether the run will draw the condition that faults begin while its cluster forms. Its start is then its own.
 pub(crate) fn may_have_early_faults(request: &RunRequest) -> bool {
-    let RunRequest { seed, rules, overrides, rehearsal, .. } = request;
-    // A rehearsal has no faults, but may repeat the setup.
-    if let Some(rehearsal) = rehearsal {
-        return rehearsal.repeats_setup;
+    match &request.rehearsal {
+        // A rehearsal has no faults, but may repeat the setup.
+        Some(rehearsal) => rehearsal.repeats_setup,
+        None => may_draw(request, Condition::FormingCluster),
     }
+}
+
+/// Predicts whether a seed will draw the second of the two values of a dimension.
+pub(crate) fn may_draw(request: &RunRequest, condition: Condition) -> bool {
+    let (RunRequest { seed, rules, overrides, .. }, dimension) = (request, condition.dimension());
     // A run that is similar to a finding has another seed, and gets the condition from an override.
-    let stream = RandomStream::Setting(&Dimension::Start.setting()).to_string();
+    let stream = RandomStream::Setting(&dimension.setting()).to_string();
     let is_overridden =
         overrides.points.get(&stream).is_some_and(|values| values.values().any(|value| *value > 0));
-    is_overridden || planned_condition(Dimension::Start, *seed, &rules.settings) == Condition::FormingCluster
+    is_overridden || planned_condition(dimension, *seed, &rules.settings) == condition
 }
 
 impl RunContext {

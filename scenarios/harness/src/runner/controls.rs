@@ -9,17 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::merge::{Excuse, is_final};
 use super::{Host, Runner, SeedRun, attempts};
 use crate::outcome::{
-    Answer, Confidence, Controls, Experiment, Failure, FailureSignature, Health, LoadSample, RehearsalPlan,
-    RehearsalStep, RunResult, StoryKind, excerpt,
+    Answer, Confidence, Controls, DiskUse, Experiment, Failure, FailureSignature, Health, LoadSample,
+    RehearsalPlan, RehearsalStep, RunResult, StoryKind, excerpt,
 };
 use crate::run::{RunRequest, start};
 use crate::story::Story;
 use crate::story::starts::SetupFaults;
+use crate::weather::conditions::Condition;
 
 /// The seed of the rehearsal that all seeds share.
 pub(crate) const REHEARSAL_SEED: u64 = 1;
-
-const NO_BASELINE: &str = "some requests fail after the faults, and the rehearsal did not show whether they should work; `rehearse` says why";
 
 const MAX_CACHED: usize = 1000;
 
@@ -47,9 +46,8 @@ impl Rehearsed {
 impl<H: Host> Runner<H> {
     /// Gives a request the shared controls that it lacks. They come from the story without a planted bug or mutant.
     pub(super) fn add_controls(&mut self, story: &Story, request: &mut RunRequest) {
-        let shared = |settings: &BTreeMap<String, String>, repeats_setup| {
-            let mut shared =
-                request.rehearsed(REHEARSAL_SEED, RehearsalPlan { repeats_setup, ..Default::default() });
+        let shared = |settings: &BTreeMap<String, String>, plan| {
+            let mut shared = request.rehearsed(REHEARSAL_SEED, plan);
             shared.rules.settings.pinned.clone_from(&request.rules.settings.pinned);
             shared.rules.settings.recalled.clone_from(settings);
             RunRequest { bug: None, mutant: None, ..shared }
@@ -57,11 +55,11 @@ impl<H: Host> Runner<H> {
         let mut controls = request
             .controls
             .clone()
-            .unwrap_or_else(|| self.rehearse(shared(&BTreeMap::new(), false)).controls);
+            .unwrap_or_else(|| self.rehearse(shared(&BTreeMap::new(), RehearsalPlan::default())).controls);
         if story.profile() == StoryKind::StoryFile && !controls.settings.is_empty() {
             let drawn = attempts::drawn_settings(&mut self.host, request);
             if !drawn.is_empty() && drawn != controls.settings {
-                controls = self.rehearse(shared(&drawn, false)).controls;
+                controls = self.rehearse(shared(&drawn, RehearsalPlan::default())).controls;
             }
         }
         let disturbs_setup = match story.setup_faults {
@@ -70,14 +68,25 @@ impl<H: Host> Runner<H> {
             SetupFaults::Always => true,
         };
         if disturbs_setup && controls.repeats_setup.is_none() {
-            let twice = self.rehearse(shared(&controls.settings, true));
-            let once = (!twice.failures.is_empty()).then(|| self.rehearse(shared(&controls.settings, false)));
+            let twice = self.rehearse(shared(
+                &controls.settings,
+                RehearsalPlan { repeats_setup: true, ..Default::default() },
+            ));
+            let once = (!twice.failures.is_empty())
+                .then(|| self.rehearse(shared(&controls.settings, RehearsalPlan::default())));
             controls.repeats_setup = Some(match once {
                 Some(once) if once.is_cut_short || twice.is_cut_short => Answer::Unknown,
                 Some(once) if !twice.failures.is_subset(&once.failures) => Answer::No,
                 _ if twice.is_complete => Answer::Yes,
                 _ => Answer::Unknown,
             });
+        }
+        if controls.disk_use() == DiskUse::Writes
+            && controls.survives_outage.is_none()
+            && start::may_draw(request, Condition::AllDown)
+        {
+            let plan = RehearsalPlan { crashes_all: true, ..Default::default() };
+            controls.survives_outage = Some(self.rehearse(shared(&controls.settings, plan)).controls.passes);
         }
         request.controls = Some(controls);
     }
@@ -104,7 +113,7 @@ impl<H: Host> Runner<H> {
             let plan = RehearsalPlan { actions, operations: doubts.successes, ..Default::default() };
             own = self.rehearse(like(request, run, request.seed, plan)).controls;
             if own.baseline.is_none() && shared.baseline.is_none() {
-                run.warn_of_outage(NO_BASELINE);
+                run.examination.suspicions.has_unexamined_errors = true;
             }
         }
         let is_unrepeatable = |name: &String| own.baseline.as_ref().is_some_and(|it| !it.is_repeatable(name));
@@ -121,8 +130,13 @@ impl<H: Host> Runner<H> {
         if is_final(run, excuse.as_ref()) || !differs && load.is_empty() {
             return None;
         }
-        let mut controls =
-            if differs { Controls { repeats_setup: shared.repeats_setup, ..own } } else { shared };
+        let mut controls = if differs {
+            Controls { repeats_setup: shared.repeats_setup, survives_outage: shared.survives_outage, ..own }
+        } else {
+            shared
+        };
+        // The repetition must have the same faults.
+        controls.baseline.iter_mut().for_each(|baseline| baseline.disk_use = run.controls.disk_use());
         if !load.is_empty() {
             controls.baseline.get_or_insert_default().load = load;
         }
@@ -159,7 +173,7 @@ impl<H: Host> Runner<H> {
         }
         let mut own = measure(request.seed, classes, 2 * earlier);
         if samples.iter().any(|after| compare(after, &own) == Health::NoEvidence) {
-            run.warn_of_outage(NO_BASELINE);
+            run.examination.suspicions.has_unexamined_errors = true;
         }
         samples.retain(|after| compare(after, &own) == Health::Broken);
         own.retain(|before| samples.iter().any(|after| after.class == before.class));
@@ -201,9 +215,10 @@ impl<H: Host> Runner<H> {
             if let Some(crash) = run.failures.iter().find(is_crash) {
                 let answer =
                     excerpt(crash.violation.witness.lines().next().unwrap_or(&crash.violation.claim));
-                // A plain exit gets no warning: a correct server may quit when it is cut off, or gets too large a request.
-                if !matches!(crash.identity, Exit { .. }) {
-                    report.warnings.push(format!("in the rehearsal's step \"{step}\", {answer}"));
+                // A correct server may quit when it is cut off, or gets too large a request, but it does not crash.
+                if !matches!(crash.identity, Exit { .. }) && rehearsal.result.failures.is_empty() {
+                    rehearsal.result.failures.push(crash.clone());
+                    rehearsal.result.verdict = crash.verdict;
                 }
                 report.transcript.push(RehearsalStep { request: step.into(), answer, ok: false });
             }

@@ -4,8 +4,8 @@
 use std::cmp::Reverse;
 
 use crate::outcome::{
-    Failure, FailureSignature, RunResult, Severity, Tolerance, Verdict, ViolationKind, restart_warning,
-    without_values,
+    ErrorOrigin, Failure, FailureSignature, MissingEvidence, Remark, RunResult, Severity, StoryKind,
+    Tolerance, Verdict, ViolationKind, without_values,
 };
 
 /// A reason why a correct system could have failed in an earlier execution. A control run is the proof of each.
@@ -22,6 +22,7 @@ impl Excuse {
     /// Returns whether this could explain a failure of the execution `earlier`.
     fn covers(&self, failure: &Failure, earlier: &RunResult) -> bool {
         match self {
+            _ if is_bug(failure) => false,
             // These requests and actions stay out of the history, or follow it.
             Self::FailsWithoutFaultsToo { has_intruded: true } => !matches!(
                 failure.identity,
@@ -34,10 +35,10 @@ impl Excuse {
     /// Returns the warning with which a result names the excuse.
     fn warning(&self) -> String {
         match self {
-            Self::FailsWithoutFaultsToo { .. } => {
-                "some requests or actions of the ending fail without faults too, in the rehearsal of this seed".into()
+            Self::FailsWithoutFaultsToo { .. } => Remark::FailsWithoutFaultsToo.to_string(),
+            Self::OnlyRestartCures(servers) => {
+                Remark::OnlyRestartCures { servers: &servers.join(", ") }.to_string()
             }
-            Self::OnlyRestartCures(servers) => restart_warning(&servers.join(", ")),
         }
     }
 }
@@ -54,6 +55,46 @@ fn describe(failure: &Failure) -> String {
     }
 }
 
+/// Returns whether a failure is a programming error or damaged memory, which nothing excuses.
+fn is_bug(failure: &Failure) -> bool {
+    use FailureSignature::{Check, Exit, Sanitizer, Signal};
+    match &failure.identity {
+        Signal { origin, .. } => origin.message.is_none() || origin.is_bug(),
+        Exit { origin, .. } => origin.is_bug(),
+        Sanitizer { .. } => true,
+        Check { violation, .. } => {
+            violation.kind() == ViolationKind::Panic && ErrorOrigin::of(&violation.claim).is_bug()
+        }
+        _ => false,
+    }
+}
+
+/// Returns whether a server hangs after a disk error, although the story does not allow that. A restart cures a deadlock
+/// too, so it is no excuse.
+pub(super) fn is_silent(run: &RunResult) -> bool {
+    let suspicions = &run.examination.suspicions;
+    let hangs = !suspicions.silent.is_empty()
+        || run.gaps.iter().any(|gap| matches!(gap, MissingEvidence::CallNeverReturns { .. }))
+        || run.failures.iter().any(|failure| failure.violation.kind() == ViolationKind::Deadlock);
+    hangs && !suspicions.allows_silence
+}
+
+/// Adds to the failures of a silent run why they are not excused, and how to declare an exception.
+pub(super) fn blame_silence(mut run: RunResult) -> RunResult {
+    let suspicions = &run.examination.suspicions;
+    let servers = if suspicions.silent.is_empty() { &suspicions.unrestarted } else { &suspicions.silent };
+    let declaration = match run.profile {
+        StoryKind::StoryFile => "add `silent-after-disk-errors = true` to [faults]",
+        _ => "call `stage.allow_silence_after_disk_errors()`",
+    };
+    let lines = format!(
+        "\n{} had a disk error, and has since left requests unanswered instead of refusing them\nif it blocks on purpose, {declaration}",
+        servers.join(", ")
+    );
+    run.failures.iter_mut().for_each(|failure| failure.violation.witness.push_str(&lines));
+    run
+}
+
 /// Returns whether a server that refuses work could cause this failure: something is stuck, or a client has given up.
 fn may_be_refusal(failure: &Failure, run: &RunResult) -> bool {
     use FailureSignature::{Check, Exit, Test, Unexplained};
@@ -63,10 +104,11 @@ fn may_be_refusal(failure: &Failure, run: &RunResult) -> bool {
         Exit { role, .. } | Test { role, .. } | Unexplained { role } => {
             suspicions.clients.contains(role) && !suspicions.has_seen_health
         }
-        // Such a story gives up with a claim, or with an `unwrap` of its final read.
+        // Such a story gives up with an `unwrap` or `expect` of its final read. A claim or an assertion is about data.
         Check { violation, .. } => {
             suspicions.has_own_ending
-                && matches!(violation.kind(), ViolationKind::Panic | ViolationKind::Claim)
+                && violation.kind() == ViolationKind::Panic
+                && !ErrorOrigin::of(&violation.claim).is_assertion()
         }
         _ => false,
     }
@@ -88,8 +130,10 @@ pub(super) fn is_stuck(run: &RunResult) -> bool {
 
 /// Returns whether a run has a new failure that the excuse does not cover, so that a repetition cannot let it pass.
 pub(super) fn is_final(run: &RunResult, excuse: Option<&Excuse>) -> bool {
-    evidence_of(run)
-        .any(|failure| !run.rules.knows(failure) && !excuse.is_some_and(|it| it.covers(failure, run)))
+    // A repetition would lack the reply that the adapter could not report.
+    run.gaps.iter().any(|gap| matches!(gap, MissingEvidence::AdapterDied { .. }))
+        || evidence_of(run)
+            .any(|failure| !run.rules.knows(failure) && !excuse.is_some_and(|it| it.covers(failure, run)))
 }
 
 /// Returns the result of a seed after the execution `later`, which gains the evidence of the earlier one.
@@ -116,8 +160,8 @@ pub(super) fn merge(earlier: RunResult, mut later: RunResult, excuse: Option<&Ex
     later.verdict = later.failures.iter().map(|failure| failure.verdict).max().unwrap_or(later.verdict);
     later.costs.add(&earlier.costs);
     later.tested.keep_exits_of(&earlier.tested);
-    for warning in &warnings {
-        later.warn_of_outage(warning);
-    }
+    later.examination.suspicions.has_unexamined_errors |=
+        earlier.examination.suspicions.has_unexamined_errors;
+    warnings.into_iter().for_each(|warning| later.keep_warning(warning));
     later
 }

@@ -25,16 +25,11 @@ pub(crate) use self::attempts::{Host, TestHost, under_debugger};
 pub(crate) use self::controls::REHEARSAL_SEED;
 use self::controls::Rehearsed;
 pub(crate) use self::forks::WorkerHost;
-use self::merge::{Excuse, is_final, is_stuck, merge};
+use self::merge::{Excuse, blame_silence, is_final, is_silent, is_stuck, merge};
 use crate::faults::state::LiveRestarts;
-use crate::outcome::{RunResult, StoryKind, Verdict, Violation};
+use crate::outcome::{MissingEvidence, Remark, RunResult, StoryKind, Verdict, Violation};
 use crate::run::RunRequest;
 use crate::weather::conditions::{Condition, Dimension};
-
-const CANNOT_RESUME: &str = "faults during the setup were not tested, because it cannot be repeated once they have \
-    interrupted it; if it should resume, they have broken a server";
-
-const UNEXAMINED_ERRORS: &str = "some requests fail more often than without faults, but the seed had no repetition left to see whether that lasts";
 
 /// Runs requests on a host, and remembers their rehearsals.
 pub(crate) struct Runner<H> {
@@ -74,7 +69,7 @@ impl<H: Host> Runner<H> {
         let mut all = vec![(first, Vec::new())];
         if result.examination.suspicions.has_failed_setup && !is_final(&result, None) {
             request.keep(Condition::FormedCluster);
-            result.warn_of_outage(CANNOT_RESUME);
+            result.warn_of_outage(Remark::SetupCannotResume);
             result = merge(result, self.repeat(&mut all, &request, "has no faults during the setup"), None);
         } else if let Some((own, excuse)) = self.own_controls(&request, &mut result) {
             request.controls = Some(own);
@@ -82,12 +77,17 @@ impl<H: Host> Runner<H> {
             result = merge(result, later, excuse.as_ref());
         }
         if all.len() > 1 && !self.load_in_doubt(&request, &mut result).is_empty() {
-            result.warn_of_outage(UNEXAMINED_ERRORS);
+            result.examination.suspicions.has_unexamined_errors = true;
         }
-        let RunResult { verdict, failures, gaps, tested, costs, .. } =
-            self.try_restarts(&mut all, request, result);
+        let mut result = self.try_restarts(&mut all, request, result);
+        if result.examination.suspicions.has_unexamined_errors {
+            result.lacks(MissingEvidence::UnexaminedErrors);
+        }
+        let RunResult { verdict, failures, gaps, tested, costs, .. } = result;
 
-        let has_first = |run: &RunResult| failures.first().is_none_or(|first| run.failures.contains(first));
+        let has_first = |run: &RunResult| {
+            failures.first().is_none_or(|first| run.failures.iter().any(|it| it.identity == first.identity))
+        };
         let last = all.len() - 1;
         let (shown, files) =
             all.swap_remove(all.iter().rposition(|(it, _)| has_first(&it.result)).unwrap_or(last));
@@ -141,6 +141,9 @@ impl<H: Host> Runner<H> {
         let mut excuse = Some(Excuse::OnlyRestartCures(suspicions.unrestarted.clone()));
         if suspicions.unrestarted.is_empty() || !is_stuck(&run) || is_final(&run, excuse.as_ref()) {
             return run;
+        }
+        if is_silent(&run) {
+            return blame_silence(run);
         }
         // Only a repetition that watches too can show that the server no longer flaps.
         if run.conditions.get(Dimension::Watch.name()).is_some_and(|it| it == Condition::LongWatch.name()) {

@@ -19,7 +19,7 @@ fn failure(verdict: Verdict, identity: FailureSignature) -> Failure {
 }
 
 fn lost_write() -> Failure {
-    failure(Verdict::Safety, FailureSignature::History { symptom: HistorySymptom::Lost })
+    failure(Verdict::Safety, FailureSignature::History { symptom: HistorySymptom::Lost, fate: None })
 }
 
 fn crash() -> Failure {
@@ -109,7 +109,7 @@ fn invent(request: &RunRequest, case: u64, is_noisy: bool) -> RunResult {
         run.gaps.push(MissingEvidence::NoWriteAfterRecovery);
     }
     if rng.percent(10) {
-        run.warn_of_outage(OUTAGE_WARNING);
+        run.keep_warning(OUTAGE_WARNING.to_owned());
     }
     let suspicions = &mut run.examination.suspicions;
     suspicions.clients.insert("audit".into());

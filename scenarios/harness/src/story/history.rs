@@ -18,7 +18,7 @@ use stormglass_sim::{World, guard, trace};
 
 use crate::history::decision::linearizability;
 use crate::history::dispute::Dispute;
-use crate::history::{CheckRules, CheckVerdict, Level, Producer, Recorder};
+use crate::history::{CheckRules, CheckVerdict, Level, Producer, Recorder, ServerDisks};
 use crate::outcome::verdict::AnswerSummary;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::{nanos, span};
@@ -196,7 +196,12 @@ impl<M: Model> History<M> {
 
     /// Checks whether the history is linearizable, and if not, passes the contradicting operations to `keep`. Reads
     /// from the time `final_from` on show the final state.
-    pub(crate) fn check(&self, final_from: Option<u64>, keep: impl FnOnce(Dispute)) -> Vec<Failure> {
+    pub(crate) fn check(
+        &self,
+        final_from: Option<u64>,
+        disks: &ServerDisks,
+        keep: impl FnOnce(Dispute),
+    ) -> Vec<Failure> {
         let decision = self.with(|HistoryState { model, recorder, budget: states, .. }| {
             recorder.operations.retain(|op| op.call != WITHDRAWN);
             let budget = states.map_or_else(Budget::default, |states| Budget { states, ..Budget::default() });
@@ -211,7 +216,7 @@ impl<M: Model> History<M> {
         if let CheckVerdict::Violated(witness) = &decision.conclusion {
             keep(Dispute::new(&decision.entries, decision.contradiction.clone().with_headline_of(witness)));
         }
-        decision.failures(&CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from)
+        decision.failures(&CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from, disks)
     }
 
     /// Describes the latest operation of a client, with its answer if it has one.
@@ -293,7 +298,7 @@ mod tests {
                 let [writer, reader] = names;
                 history.record(writer, Input::write("x", "1"), async { Some(Output::Done) }).await;
                 history.record(reader, Input::read("x"), async { Some(Output::Value(None)) }).await;
-                history.check(None, |_| {}).pop()
+                history.check(None, &ServerDisks::default(), |_| {}).pop()
             });
             outcome.unwrap().expect("it reads an overwritten value").violation.witness
         };
@@ -329,7 +334,7 @@ mod tests {
                 history
                     .record("c0", Input::read("x"), async { Some(Output::Value(Some(seen.into()))) })
                     .await;
-                history.check(None, |_| {}).pop()
+                history.check(None, &ServerDisks::default(), |_| {}).pop()
             });
             outcome.unwrap().map(|failure| failure.verdict)
         };

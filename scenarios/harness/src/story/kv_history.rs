@@ -12,7 +12,8 @@ use crate::story::history::History;
 
 /// What a client returns for a put or a delete: `()`, or a `Result`, whose error means that the outcome is unknown.
 ///
-/// `Ok(Err(_))`, as from a call under a timeout, is an error too. Flatten a result that is nested more deeply.
+/// `Ok(Err(_))`, as from a call under a timeout, is an error too. A result that is nested more deeply is refused:
+/// flatten it.
 pub trait WriteResult {
     /// Returns whether the store has acknowledged the operation.
     fn is_acknowledged(&self) -> bool;
@@ -26,6 +27,13 @@ impl WriteResult for () {
 
 impl<T, E> WriteResult for Result<T, E> {
     fn is_acknowledged(&self) -> bool {
+        // An error at the third level could not be seen, and would count as an acknowledgement.
+        let result = type_name::<Result<(), ()>>().split('<').next().unwrap_or_default();
+        let is_too_deep = type_name::<T>().starts_with(&format!("{result}<{result}<"));
+        assert!(
+            !is_too_deep,
+            "a write returned three nested results; flatten them, as with `result.flatten()`"
+        );
         self.as_ref().is_ok_and(|reply| !is_err(reply))
     }
 }

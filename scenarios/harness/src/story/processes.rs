@@ -59,12 +59,12 @@ impl ProcessLog {
         // A node has no port if it had closed its listeners before a fault stopped it.
         let had_port = node.is_some_and(|node| !self.stage.world().was_stopped_without_port(node));
         let had_listening_peers = had_port && self.are_peers_listening();
-        let ignored_stop = node.is_some_and(|node| self.stage.context.faults.take_ignored_stop(node));
+        let overdue = node.and_then(|node| self.stage.context.faults.take_overdue_stop(node));
         self.with_record(|process| {
             let start = process.current_start(now);
             start.end = Some(end);
             start.had_listening_peers = had_listening_peers;
-            start.ignored_stop = ignored_stop;
+            start.overdue = overdue;
         });
         let evidence = &self.stage.context.evidence;
         let Some(failures) = evidence.failures_of_last_exit(self.index) else { return };
@@ -84,6 +84,31 @@ impl ProcessLog {
     /// Returns the name that the process shares with its replicas.
     pub fn role(&self) -> String {
         self.with_record(|process| process.role.clone())
+    }
+
+    /// Returns whether the story has declared this error of the process.
+    pub fn expects(&self, error: &str) -> bool {
+        self.with_record(|process| process.expects(error))
+    }
+
+    /// Returns the line that says how to declare an error, after a line break. It is empty if the test cannot.
+    pub fn how_to_expect(&self, error: &str) -> String {
+        self.with_record(|process| process.how_to_expect(error))
+    }
+
+    /// Returns whether the process is a server, or one of the commands of a server's node.
+    pub fn is_of_node(&self) -> bool {
+        self.with_record(|process| !matches!(process.subject, ProcessKind::Client | ProcessKind::Command))
+    }
+
+    /// Returns whether a fault of its disk may explain that the process gives up now.
+    pub fn has_disk_fault(&self) -> bool {
+        matches!(self.prior_fault(), Some(PriorFault::Damage | PriorFault::DiskError))
+    }
+
+    /// Returns the role that the signatures of its failures have.
+    pub fn identity_role(&self) -> String {
+        self.with_record(|process| process.identity_role.clone())
     }
 
     /// Returns the node of the process, once that is known.

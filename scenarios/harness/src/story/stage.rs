@@ -146,6 +146,12 @@ impl Stage {
         self.context.faults.dismiss_operator();
     }
 
+    /// Declares that a server may leave requests unanswered after a disk error, until the operator restarts it. By default
+    /// it must refuse them or exit, since silence looks like a deadlock.
+    pub fn allow_silence_after_disk_errors(&self) {
+        self.context.faults.allow_silence();
+    }
+
     /// Counts an event that the story declared with [`Story::sometimes`](crate::Story::sometimes).
     pub fn sometimes(&self, event: &str) {
         self.context.evidence.count_event(event, 1);
@@ -176,7 +182,8 @@ impl Stage {
         self.context.evidence.add_final_check(move || {
             let evidence = &stage.context.evidence;
             stage.context.record_history(&checked);
-            let failures = checked.check(final_from(), |dispute| evidence.keep_dispute(dispute));
+            let failures =
+                checked.check(final_from(), &evidence.disks(), |dispute| evidence.keep_dispute(dispute));
             let is_decided = failures.iter().all(|failure| failure.verdict != Verdict::Undecided);
             if is_decided && checked.answered() > 0 {
                 evidence.check_ran("the history (linearizable)");

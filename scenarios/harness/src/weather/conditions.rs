@@ -23,6 +23,12 @@ pub enum Dimension {
     Start,
     /// For how long the system is watched after its recovery.
     Watch,
+    /// How many CPUs the executables of a node see.
+    Processors,
+    /// How many servers may be down at once.
+    MaxDown,
+    /// Whether a rename writes the file's data first.
+    FileSystem,
 }
 
 /// A value of a [`Dimension`]. The table below says what each means.
@@ -45,6 +51,12 @@ pub enum Condition {
     FormingCluster,
     BriefWatch,
     LongWatch,
+    OneProcessor,
+    TwoProcessors,
+    OneDown,
+    AllDown,
+    Ext4,
+    Xfs,
 }
 
 struct ConditionRow {
@@ -88,11 +100,17 @@ const TABLE: &[ConditionRow] = {
         row(Start,        FormingCluster,  "forming",  [2, 2],   "faults begin before the cluster has formed and settled its disks"),
         row(Watch,        BriefWatch,      "brief",    [4, 4],   ""),
         row(Watch,        LongWatch,       "long",     [8, 8],   "sparse requests continue for minutes after the recovery"),
+        row(Processors,   OneProcessor,    "1",        [6, 6],   ""),
+        row(Processors,   TwoProcessors,   "2",        [6, 6],   "nodes have two CPUs"),
+        row(MaxDown,      OneDown,         "one",      [4, 4],   ""),
+        row(MaxDown,      AllDown,         "all",      [8, 8],   "all servers may be down at once"),
+        row(FileSystem,   Ext4,            "ext4",     [8, 8],   ""),
+        row(FileSystem,   Xfs,             "xfs",      [4, 4],   "a rename does not write the file's data first"),
     ]
 };
 
 impl Dimension {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 10] = [
         Self::TimeScale,
         Self::FaultPace,
         Self::Load,
@@ -100,11 +118,25 @@ impl Dimension {
         Self::Cancellation,
         Self::Start,
         Self::Watch,
+        Self::Processors,
+        Self::MaxDown,
+        Self::FileSystem,
     ];
 
     /// Returns its name in story files and JSON.
     pub(crate) fn name(self) -> &'static str {
-        ["time-scale", "fault-pace", "load", "network", "cancellation", "start", "watch"][self as usize]
+        [
+            "time-scale",
+            "fault-pace",
+            "load",
+            "network",
+            "cancellation",
+            "start",
+            "watch",
+            "processors",
+            "max-down",
+            "file-system",
+        ][self as usize]
     }
 
     /// Returns its name for `--setting`, which is also that of its random stream.

@@ -68,6 +68,8 @@ pub struct Weather {
     pub(crate) freezes: bool,
     pub(crate) every_kind: bool,
     pub(crate) max_down: usize,
+    /// Whether the test has set `max_down`, so that seeds do not draw it.
+    pub(crate) has_own_max_down: bool,
     pub(crate) may_outlast_clients: bool,
     /// The duration that `minority_stays_down` has set.
     pub(crate) final_outage: Option<Duration>,
@@ -76,7 +78,7 @@ pub struct Weather {
 }
 
 impl Default for Weather {
-    /// Returns all faults that a durable server must survive, with at most one server down. The storm lasts ten seconds,
+    /// Returns all faults that a durable server must survive. The storm lasts ten seconds,
     /// which some seeds stretch.
     fn default() -> Weather {
         let weather =
@@ -98,6 +100,7 @@ impl Weather {
             freezes: false,
             every_kind: false,
             max_down: 1,
+            has_own_max_down: false,
             may_outlast_clients: false,
             final_outage: None,
             leader_line: None,
@@ -285,9 +288,13 @@ impl Weather {
         self
     }
 
-    /// Sets how many servers may be down or paused at once, which the protocol claims to tolerate. The default is 1.
+    /// Sets how many servers may be down or paused at once, which the protocol claims to tolerate.
+    ///
+    /// The default is 1. But if the rehearsal of a cluster test shows that the servers keep their data on their disks,
+    /// some seeds take all of them down.
     pub fn max_down(mut self, servers: usize) -> Weather {
         self.max_down = servers;
+        self.has_own_max_down = true;
         self
     }
 

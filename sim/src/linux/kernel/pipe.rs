@@ -22,6 +22,8 @@ pub(super) struct Channel {
     /// The file of a FIFO, opened with `O_PATH`.
     pub(super) fifo: Option<Rc<File>>,
     pub(super) inode: AnonymousInode,
+    /// Whether `fstat` shows a terminal.
+    pub(super) flushes_lines: Cell<bool>,
     pages: RefCell<VecDeque<Page>>,
     capacity: Cell<usize>,
     readers: Cell<usize>,
@@ -53,6 +55,7 @@ impl Channel {
         Rc::new(Channel {
             fifo,
             inode: AnonymousInode::default(),
+            flushes_lines: Cell::default(),
             pages: RefCell::default(),
             capacity: Cell::new(DEFAULT_PAGES),
             readers: Cell::default(),

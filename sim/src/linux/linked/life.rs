@@ -192,7 +192,7 @@ pub(super) fn end_by_panic(payload: Box<dyn Any + Send>) -> ! {
     if payload.is::<NeverYields>() {
         report::never_yields();
     } else if !payload.is::<NodeAborts>()
-        && !CONTEXT.with(|context| context.world.borrow().excuses_panic(node))
+        && !CONTEXT.with(|context| context.world.borrow().excuses_panic(node, &panics::message(&*payload)))
     {
         let message = panics::message(&*payload);
         let (place, backtrace) = note

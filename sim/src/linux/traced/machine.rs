@@ -104,7 +104,7 @@ impl Future for Main {
             node.terminations
         });
         if std::mem::replace(&mut self.terminations, terminations) < terminations {
-            let number = self.handle.program.container.as_ref().map_or(libc::SIGTERM, |it| it.stop_signal);
+            let number = machine.stop_signal();
             machine.first.send(Signal { number, code: libc::SI_USER, sender: 1, value: 0 }, None);
         }
         machine.streams.feed(cx.waker());
@@ -113,6 +113,16 @@ impl Future for Main {
         }
         CONTEXT.with(|context| context.wait.set(Wait::Signal));
         Poll::Pending
+    }
+}
+
+impl Machine {
+    pub(super) fn discards_stop_signal(&self) -> bool {
+        self.first.discards(self.stop_signal())
+    }
+
+    fn stop_signal(&self) -> i32 {
+        self.handle.program.container.as_ref().map_or(libc::SIGTERM, |it| it.stop_signal)
     }
 }
 

@@ -42,13 +42,11 @@ impl Streams {
             last_lines: RefCell::default(),
         };
         let input = handle.program.has_input.then(|| OuterEnd::connect(process, 0)).into();
-        Streams {
-            node: process.node,
-            handle,
-            input,
-            last_writer: Cell::default(),
-            outputs: [output(Stream::Stdout, 1), output(Stream::Stderr, 2)],
+        let outputs = [output(Stream::Stdout, 1), output(Stream::Stderr, 2)];
+        if handle.program.flushes_lines {
+            outputs[0].end.flush_lines();
         }
+        Streams { node: process.node, handle, input, last_writer: Cell::default(), outputs }
     }
 
     /// Moves input into its pipe. `waker` is called when more can be moved.

@@ -122,6 +122,9 @@ impl Disk {
     fn write_once(&mut self, write: &Write<'_>, draw: &mut dyn Draw) -> io::Result<usize> {
         let path = self.path_of(write.handle);
         let result = self.write_inner(write, &path, draw);
+        if let (Some(log), Ok(count), Ok(open)) = (&self.write_log, &result, self.opened(write.handle)) {
+            log.add(open.ino, write.offset, &write.data[..*count]);
+        }
         self.show_bytes(write.handle, write.data);
         self.recorder
             .note("write", &path, (write.offset, write.data.len() as u64), result, |count| *count as u64)

@@ -116,6 +116,7 @@ pub struct Disk {
     pub(crate) unopened: BTreeMap<u64, Preloaded>,
     /// The inode numbers of all copies of host files. They may hold secrets, so a trace does not show their bytes.
     pub(crate) host_copies: BTreeSet<u64>,
+    pub(crate) write_log: Option<super::WriteLog>,
 }
 
 impl Default for Disk {
@@ -155,6 +156,7 @@ impl Disk {
             relied_on: None,
             unopened: BTreeMap::new(),
             host_copies: BTreeSet::new(),
+            write_log: None,
         }
     }
 

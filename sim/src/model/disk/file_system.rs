@@ -1,4 +1,4 @@
-//! Defines the file system models (ext4 and POSIX), and switches a disk between them.
+//! Defines the file system models (ext4, XFS and POSIX), and switches a disk between them.
 
 use std::fmt;
 
@@ -17,6 +17,9 @@ pub enum FileSystem {
     /// within 40 s, and a file that replaces another is written before the rename is committed.
     /// This is the default for executables and linked processes.
     Ext4,
+    /// Like `Ext4`, but a rename does not write the file's data first. After a power loss, a file that has replaced
+    /// another can therefore be empty, as on XFS.
+    Xfs,
     /// The worst case that POSIX allows: any change can be lost until it is synced, however old it
     /// is. This is the default for native nodes.
     Posix,
@@ -28,6 +31,7 @@ impl FileSystem {
     pub const fn name(self) -> &'static str {
         match self {
             FileSystem::Ext4 => "ext4",
+            FileSystem::Xfs => "xfs",
             FileSystem::Posix => "posix",
         }
     }
@@ -43,14 +47,24 @@ impl Disk {
     /// Returns the file system model.
     #[must_use]
     pub fn file_system(&self) -> FileSystem {
-        if self.ext4.is_some() { FileSystem::Ext4 } else { FileSystem::Posix }
+        match &self.ext4 {
+            Some(ext4) if ext4.renames_like_xfs => FileSystem::Xfs,
+            Some(_) => FileSystem::Ext4,
+            None => FileSystem::Posix,
+        }
     }
 
-    /// Sets the file system model. If it changes, everything written so far becomes durable.
+    /// Sets the file system model. A change from or to `Posix` makes everything durable that was written so far.
     pub fn set_file_system(&mut self, model: FileSystem) {
-        if model == self.file_system() {
-            return;
+        if (model == FileSystem::Posix) != self.ext4.is_none() {
+            self.change_journal(model != FileSystem::Posix);
         }
+        if let Some(ext4) = &mut self.ext4 {
+            ext4.renames_like_xfs = model == FileSystem::Xfs;
+        }
+    }
+
+    fn change_journal(&mut self, is_ordered: bool) {
         self.journal.settle(&mut self.tree, self.journal.all());
         for ino in self.files() {
             if let Ok(pages) = self.tree.file_mut(ino) {
@@ -59,12 +73,21 @@ impl Disk {
                 pages.finish_sync(id, |_, _| true);
             }
         }
-        self.ext4 = (model == FileSystem::Ext4).then(Box::<Ext4>::default);
-        self.journal.is_ordered = self.ext4.is_some();
+        self.ext4 = is_ordered.then(Box::<Ext4>::default);
+        self.journal.is_ordered = is_ordered;
+    }
+
+    /// Returns the strictest model that allows all that this disk has done.
+    pub(super) fn needed_model(&self) -> FileSystem {
+        match &self.ext4 {
+            Some(ext4) if !ext4.has_renamed_unwritten => FileSystem::Ext4,
+            Some(_) => FileSystem::Xfs,
+            None => FileSystem::Posix,
+        }
     }
 
     /// Records that a power loss or a failed sync took effect under the rules of `model`, so that a
-    /// failure report can name the model. POSIX takes precedence over ext4.
+    /// failure report can name the model. One that allows more takes precedence.
     pub(super) fn rely_on(&mut self, model: FileSystem) {
         self.relied_on = self.relied_on.max(Some(model));
     }

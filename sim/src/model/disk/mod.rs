@@ -38,6 +38,7 @@ mod tree;
 mod unfinished;
 mod view;
 mod write_back_errors;
+mod write_log;
 
 pub(crate) use attributes::{Attributes, Timestamp, Volume};
 pub use device::{Disk, DiskConfig, Handle};
@@ -56,3 +57,4 @@ pub(crate) use request::{Request, SystemWrite};
 pub(crate) use search::DiskSearch;
 pub use unfinished::{Change, Done, Ticket};
 pub use view::{DurableEntry, DurableView};
+pub use write_log::{FirstCopy, WriteLog};

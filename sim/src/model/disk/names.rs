@@ -179,8 +179,7 @@ impl Disk {
                 (false, true) => return Err(Errno::IsDir.into()),
                 (true, false) => return Err(Errno::NotDir.into()),
                 (true, true) => needs.extend(self.emptied(target)?),
-                (false, false) if self.ext4.is_some() => self.write_back_replacement(ino),
-                (false, false) => {}
+                (false, false) => self.write_back_renamed(ino),
             }
             self.tree.detach(&new, target);
             needs.extend(self.journal.linkings(&self.tree, target));

@@ -84,6 +84,7 @@ impl Disk {
         };
         let mut outage = Outage { how, lost_rate: self.config.unsynced_lost, draw, lost: 0 };
         let before = self.recorder.is_detailed.then(|| Before::of(&self.tree));
+        let intact = self.write_log.as_ref().map(|log| log.intact(&self.tree));
         self.handles.clear();
         if self.ext4.is_some() {
             self.recover_journal(&mut outage);
@@ -106,9 +107,12 @@ impl Disk {
         }
         self.account_all();
         self.write_back_errors = WriteBackErrors::default();
+        if let Some((log, intact)) = self.write_log.as_ref().zip(intact) {
+            log.compare(intact, &self.tree);
+        }
         let lost = outage.lost;
         if lost > 0 {
-            self.rely_on(self.file_system());
+            self.rely_on(self.needed_model());
         }
         if let Some(losses) =
             before.map(|before| before.losses(&self.tree)).filter(|losses| !losses.is_empty())

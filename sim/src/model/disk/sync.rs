@@ -200,7 +200,7 @@ impl Disk {
     fn sync_fails(&mut self, path: &Rc<str>, draw: &mut dyn Draw) -> bool {
         let fails = self.fault_occurs(Fault::SyncError, Target::Named(path), path, draw);
         if fails {
-            self.rely_on(self.file_system());
+            self.rely_on(self.needed_model());
         }
         fails
     }

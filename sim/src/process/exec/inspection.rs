@@ -55,6 +55,7 @@ pub(crate) trait Inspect {
     fn exited(&self) -> Vec<ProcessCode>;
     fn call_handler(&self, pid: i32, signal: i32) -> bool;
     fn collect_mapped_writes(&self, node: NodeId);
+    fn ignores_stop(&self) -> bool;
 }
 
 #[doc(hidden)]
@@ -77,6 +78,11 @@ impl World {
     /// Returns the node that has printed the line which a reader is being given, unless it runs outside of the simulator.
     pub fn printing_node(self) -> Option<NodeId> {
         with_world(|world| world.executables.printing)
+    }
+
+    /// Returns whether the stop signal has no effect on the first process of a node.
+    pub fn ignores_stop(self, node: NodeId) -> bool {
+        self.inspect(node, |machine| machine.ignores_stop())
     }
 
     /// Sends a signal to a process if that has a handler for it. Returns whether it has.

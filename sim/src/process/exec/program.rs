@@ -68,6 +68,8 @@ pub struct Program {
     pub(crate) on_child_end: Vec<ChildObserver>,
     pub(crate) memory: u64,
     pub(crate) is_strict: bool,
+    pub(crate) flushes_lines: bool,
+    pub(crate) may_use_debug_registers: bool,
     /// Whether its node sees its installation only once it starts.
     pub(crate) is_guest: bool,
     pub(crate) has_input: bool,
@@ -121,6 +123,8 @@ impl Program {
             on_child_end: Vec::new(),
             memory: 4 << 30,
             is_strict: false,
+            flushes_lines: false,
+            may_use_debug_registers: true,
             is_guest: false,
             role: String::new(),
             has_input: false,
@@ -241,6 +245,18 @@ impl Program {
     pub fn processors(self, processors: u32) -> Program {
         assert!((1..=64).contains(&processors), "a node has from 1 to 64 processors, not {processors}");
         Program { processors, ..self }
+    }
+
+    /// Preempts the code of a JIT compiler only where that needs no hardware breakpoints, which some hosts lack.
+    #[doc(hidden)]
+    pub fn without_debug_registers(self) -> Program {
+        Program { may_use_debug_registers: false, ..self }
+    }
+
+    /// Makes glibc flush the standard output after each line. The program still finds no terminal there.
+    #[doc(hidden)]
+    pub fn flushing_lines(self) -> Program {
+        Program { flushes_lines: true, ..self }
     }
 
     /// Sets [`Usage::role`](crate::process::Usage::role).

@@ -18,7 +18,7 @@ use super::{Context, Volume, read_variables};
 use crate::base::{DependsOn, Policy};
 
 /// The keys that change nothing in a world. The manual lists them.
-pub(super) const NO_EFFECT: [&str; 26] = [
+pub(super) const NO_EFFECT: [&str; 25] = [
     "annotations",
     "attach",
     "build",
@@ -44,7 +44,6 @@ pub(super) const NO_EFFECT: [&str; 26] = [
     "pull_policy",
     "security_opt",
     "shm_size",
-    "stop_grace_period",
 ];
 
 /// The names of `ulimits`, in the order of Linux's numbers.
@@ -98,6 +97,7 @@ pub(crate) struct Service {
     pub(crate) post_start: Option<Hook>,
     pub(crate) restart: Option<Policy>,
     pub(crate) stop_signal: Option<String>,
+    pub(crate) stop_grace_period: Option<Duration>,
     pub(crate) init: bool,
     pub(crate) read_only: bool,
     pub(crate) stdin_open: bool,
@@ -199,6 +199,7 @@ impl Service {
             },
             "restart" => self.restart = self.restart.or(policy(node)?),
             "stop_signal" => self.stop_signal = text()?,
+            "stop_grace_period" => self.stop_grace_period = Some(time(node)?),
             "init" => self.init = node.flag()?,
             "read_only" => self.read_only = node.flag()?,
             "stdin_open" | "tty" => self.stdin_open |= node.flag()?,
@@ -340,6 +341,10 @@ fn hook(node: &Node) -> Result<Hook> {
     Ok(Hook { command: words(node.required("command")?)?, user: user.map(str::to_owned) })
 }
 
+fn time(node: &Node) -> Result<Duration> {
+    duration_or_zero(node.text()?).map_err(|why| node.mistake(why))
+}
+
 fn healthcheck(node: &Node) -> Result<Healthcheck> {
     node.only(&["test", "timeout", "disable", "interval", "retries", "start_period", "start_interval"])?;
     let test = match node.get("test") {
@@ -350,7 +355,6 @@ fn healthcheck(node: &Node) -> Result<Healthcheck> {
         ),
         None => None,
     };
-    let time = |it: &Node| duration_or_zero(it.text()?).map_err(|why| it.mistake(why));
     Ok(Healthcheck { test, timeout: node.get("timeout").map(time).transpose()? })
 }
 

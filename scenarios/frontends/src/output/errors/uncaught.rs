@@ -9,37 +9,9 @@ use crate::output::text::{starts_with_any, words};
 /// An exception's report is over after this many lines that do not belong to it.
 const MAX_UNRELATED: u32 = 4;
 
-/// The exceptions that show a mistake in the code, whatever the environment did.
-const PROGRAMMING_ERRORS: &str = "AssertionError AttributeError ImportError IndexError KeyError \
-    ModuleNotFoundError NameError RecursionError TypeError UnboundLocalError ZeroDivisionError \
-    RangeError ReferenceError ArithmeticException ArrayIndexOutOfBoundsException ClassCastException \
-    ConcurrentModificationException IndexOutOfBoundsException NullPointerException StackOverflowError";
-
-/// The same for the panics of Go and Rust, which have no types.
-const PROGRAMMING_PANICS: [&str; 7] = [
-    "runtime error: ",
-    "assignment to entry in nil map",
-    "concurrent map ",
-    "send on closed channel",
-    "close of closed channel",
-    "index out of bounds: ",
-    "called `Option::unwrap()`",
-];
-
 /// The names that runtimes give to any thread, without their numbers.
 const GENERIC_NAMES: [&str; 6] =
     ["", "Thread", "pool-thread", "unnamed", "tokio-runtime-worker", "tokio-rt-worker"];
-
-/// JavaScript's `fetch` reports network errors with this type.
-const FETCH_ERRORS: [&str; 2] = ["TypeError: fetch failed", "TypeError: terminated"];
-
-/// Returns whether a program's last error is one that no unavailable dependency justifies.
-pub(crate) fn is_programming_error(origin: &ErrorOrigin) -> bool {
-    let message = origin.message.as_deref().unwrap_or_default();
-    let class = message.split([':', ' ']).next().and_then(|name| name.rsplit('.').next());
-    PROGRAMMING_ERRORS.split(' ').any(|name| Some(name) == class) && !FETCH_ERRORS.contains(&message)
-        || PROGRAMMING_PANICS.iter().any(|text| message.contains(text))
-}
 
 /// Returns whether Python may print this line in a traceback. Other threads can log in between.
 fn fits_traceback(line: &str) -> bool {
@@ -56,6 +28,8 @@ pub(crate) struct Uncaught {
     /// The line that has the error, for Perl and Ruby, whose reports `errors` does not read.
     plain: Option<String>,
     unrelated: u32,
+    /// Whether a fault of the disk came before it.
+    pub(crate) may_be_deliberate: bool,
 }
 
 impl Uncaught {
@@ -85,7 +59,14 @@ impl Uncaught {
         } else {
             return None;
         };
-        Some(Uncaught { thread: thread.map(str::to_owned), stream, errors, plain, unrelated: 0 })
+        Some(Uncaught {
+            thread: thread.map(str::to_owned),
+            stream,
+            errors,
+            plain,
+            unrelated: 0,
+            may_be_deliberate: false,
+        })
     }
 
     pub(crate) fn read(&mut self, stream: Stream, line: &str) {
@@ -123,6 +104,11 @@ impl Uncaught {
             function.or_else(|| self.origin().frames.into_iter().next()).map(|it| format!(" in {it}")),
         );
         subject
+    }
+
+    /// Returns whether it is a panic of Rust, which a `#[should_panic]` test also prints.
+    pub(crate) fn is_panic(&self) -> bool {
+        self.errors.report.as_ref().is_some_and(|report| matches!(report.format, Format::Rust(_)))
     }
 
     pub(crate) fn origin(&self) -> ErrorOrigin {
@@ -175,19 +161,6 @@ mod tests {
             lines.for_each(|line| report.read(Stream::Stderr, line));
             assert_eq!(report.thread.as_deref(), Some("poll"));
             assert!(report.origin().message.unwrap().contains("gone"), "{output}");
-        }
-    }
-
-    #[test]
-    fn a_network_error_is_no_programming_error() {
-        for message in
-            ["TypeError: x is null", "java.lang.NullPointerException", "runtime error: index out of range"]
-        {
-            assert!(is_programming_error(&ErrorOrigin::of(message)), "{message}");
-        }
-        for message in ["TypeError: fetch failed", "Error: connect ECONNREFUSED", "DuplicateKeyError: 3", ""]
-        {
-            assert!(!is_programming_error(&ErrorOrigin::of(message)), "{message}");
         }
     }
 }

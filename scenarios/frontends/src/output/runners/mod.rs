@@ -8,7 +8,7 @@ mod go;
 mod javascript;
 mod node;
 mod python;
-mod summary;
+pub(super) mod summary;
 
 use std::collections::BTreeMap;
 

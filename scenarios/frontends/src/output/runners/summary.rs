@@ -3,7 +3,7 @@
 use crate::output::text::{is_listed, is_number, starts_with_any};
 
 /// Returns the number of failures if the line is a runner's summary.
-pub(super) fn failures(line: &str) -> Option<usize> {
+pub(in crate::output) fn failures(line: &str) -> Option<usize> {
     let text = line.trim_matches(['=', ' ']);
     // These are the summaries of unittest, Node and Surefire.
     if starts_with_any(line, &["FAILED (", "# fail ", "# cancelled ", "ℹ fail ", "ℹ cancelled "])

@@ -4,6 +4,7 @@
 
 mod assertions;
 mod patterns;
+mod retries;
 
 use std::collections::BTreeMap;
 
@@ -15,12 +16,18 @@ pub(super) use patterns::name_in;
 pub(super) struct TestNames {
     tests: patterns::FailedTests,
     reports: assertions::TestReports,
+    retries: retries::Retries,
 }
 
 impl TestNames {
     pub(super) fn read(&mut self, line: &str) {
         self.tests.read(line);
         self.reports.read(line);
+        self.retries.read(line);
+    }
+
+    pub(super) fn later_pass(&self) -> stormglass_harness::internal::LaterPass {
+        self.retries.later_pass()
     }
 
     pub(super) fn names(&self) -> &[String] {

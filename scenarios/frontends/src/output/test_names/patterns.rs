@@ -61,7 +61,11 @@ pub(in crate::output) fn name_in(line: &str) -> Option<&str> {
         .split_once(" - ")
         .filter(|(number, _)| number.parse::<u32>().is_ok())
         .map_or(name, |(_, rest)| rest);
-    let is_other = name.starts_with('(') || name.to_lowercase().contains("# todo") || name == "Console";
+    // "FAILED to connect" is a line of a log.
+    let is_other = name.starts_with('(')
+        || name.starts_with("to ")
+        || name.to_lowercase().contains("# todo")
+        || name == "Console";
     (!is_other).then(|| name.trim_end_matches(" - should panic"))
 }
 

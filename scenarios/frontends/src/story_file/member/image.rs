@@ -42,6 +42,7 @@ impl Member {
         base.environment.clone_from(&self.environment);
         self.user = Some(base.container.account.user);
         self.memory = base.memory.filter(|_| group.memory.is_none()).or(self.memory);
+        self.stop_timeout = self.stop_timeout.or(base.stop_timeout);
         self.started = self.started.take().or_else(|| Command::in_image(base.started.as_ref()?));
         let first = &self.setup.as_ref().unwrap_or(&self.run).name;
         if self.on.is_none() && !base.may_have(first) {

@@ -55,7 +55,9 @@ pub(super) struct Member {
     modes: Vec<Mode>,
     readable: Readable,
     pub(super) settings: Values,
-    processors: u32,
+    processors: Option<u32>,
+    pub(super) expected_errors: Vec<String>,
+    pub(super) stop_timeout: Option<Duration>,
     pub(super) memory: Option<u64>,
     user: Option<u32>,
     /// The time after which it is started again when it has ended by itself.
@@ -277,7 +279,9 @@ impl Member {
             memory: group.memory.as_ref().or(file.memory.as_ref()).map(size).transpose()?,
             user: group.user.as_ref().map(user).transpose()?,
             restart: value(&group.restart).map(|time| time.0),
-            processors: value(&group.processors).unwrap_or(1),
+            processors: value(&group.processors),
+            expected_errors: group.expected_errors.clone(),
+            stop_timeout: value(&group.stop_timeout).map(|time| time.0),
             phase: value(&group.phase).unwrap_or(Phase::Storm),
             adapter: group.adapter.as_ref().map(|_| pace(group, Pace::DEFAULT)),
             file_times: bytecode::times_to_keep(&reader.files),
@@ -317,7 +321,14 @@ impl Member {
 
     /// Builds the program for `command`, with this member's environment variables and files.
     pub(super) fn program(&self, command: &Command, stage: &Stage, settings: &Settings) -> Program {
-        self.rewritten_program(command, &|text| settings.fill(text, &self.settings, stage))
+        let program = self.rewritten_program(command, &|text| settings.fill(text, &self.settings, stage));
+        // An adapter performs one operation at a time, so a second CPU would only make it slower to simulate.
+        let draws = self.processors.is_none() && self.adapter.is_none();
+        if draws { stage.context().conditions.with_processors(program) } else { program }
+    }
+
+    pub(super) fn readable_paths(&self) -> &[PathBuf] {
+        &self.readable.paths
     }
 
     /// Does the same, but `fill` returns each argument and environment variable as the program gets it.
@@ -327,7 +338,7 @@ impl Member {
             .current_dir(WORKING_DIRECTORY)
             .locate_with(crate::stack::locate)
             .role(&self.host.group)
-            .processors(self.processors);
+            .processors(self.processors.unwrap_or(1));
         // A crash could tear a cache of bytecode, which is no state of the system under test.
         program = program.env("PYTHONDONTWRITEBYTECODE", "1");
         program = self.host.address.into_iter().map(Into::into).fold(program, Program::address);

@@ -27,6 +27,7 @@ pub(super) struct Launch {
     pub(super) environment: BTreeMap<String, String>,
     pub(super) folder: PathBuf,
     pub(super) pace: Pace,
+    pub(super) expected_errors: Vec<String>,
     /// The addresses among its arguments and environment variables.
     pub(super) targets: BTreeSet<String>,
 }

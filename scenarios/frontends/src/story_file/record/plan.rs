@@ -183,6 +183,7 @@ fn launch(
         environment,
         folder: folder.to_owned(),
         pace: pace(group, Pace { pause: PAUSE, ..Pace::DEFAULT }),
+        expected_errors: group.expected_errors.clone(),
         targets: rewriter.targets,
     })
 }

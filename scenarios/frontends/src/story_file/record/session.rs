@@ -217,6 +217,13 @@ impl<'a> Session<'a> {
                 self.state().journal.abandon(open, "no answer in time".to_owned())?;
             }
             Reply::Exited { stderr } => {
+                let death = crate::output::death_in(&stderr)
+                    .map(|it| (it.class().to_owned(), it.message.unwrap_or_default()));
+                if let Some((class, error)) =
+                    death.filter(|(_, error)| !launch.expected_errors.iter().any(|it| error.contains(it)))
+                {
+                    self.state().journal.note(&Note::Death { client: launch.name.clone(), error, class })?;
+                }
                 *self.state().exits.entry(launch.name.clone()).or_default() += 1;
                 self.state()
                     .journal

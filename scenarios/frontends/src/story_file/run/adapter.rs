@@ -15,7 +15,9 @@ use stormglass_harness::internal::cluster::{
 use stormglass_harness::internal::recovery::{
     Attempt, DataAccess, OpCategory, OperationKind, Probe, ProbeOp, RequestClass,
 };
-use stormglass_harness::internal::verdict::{Expectation, Process, ProcessEnd, ProcessKind, ProcessLog};
+use stormglass_harness::internal::verdict::{
+    Expectation, MissingEvidence, Process, ProcessEnd, ProcessKind, ProcessLog,
+};
 use stormglass_harness::internal::workloads::generator::Bias;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Job, Program, Stream};
@@ -209,6 +211,22 @@ fn error_of(parsed: &Line, line: &[u8]) -> Option<String> {
     (parsed.role != Role::Answer).then(|| parsed.error.as_ref().map_or_else(|| text_of(line), error_text))
 }
 
+/// Keeps the run from passing if an adapter has died of a reply, unless the story expects that.
+fn note_death(log: &ProcessLog, end: &ProcessEnd) {
+    let Some(origin) = output::adapter_death(end.exit, &end.symptoms) else { return };
+    let (class, error) = (origin.class().to_owned(), origin.message.unwrap_or_default());
+    // An adapter that is an embedded store may give up with an assertion when its own disk fails.
+    let is_deliberate =
+        log.has_disk_fault() && (end.symptoms.origin.is_assertion() || end.symptoms.origin.message.is_none());
+    if !log.expects(&error) && !is_deliberate {
+        log.stage().context().evidence.add_gap(MissingEvidence::AdapterDied {
+            name: log.role(),
+            error,
+            class,
+        });
+    }
+}
+
 fn final_read(mut read: Value) -> Operation {
     read["final"] = true.into();
     Operation::Generated(read)
@@ -247,7 +265,7 @@ impl Adapter {
             });
         let process =
             Process::new(&member.host.name, &member.host.group, ProcessKind::Client, Expectation::Workload);
-        let log = ProcessLog::new(&run.stage, process);
+        let log = ProcessLog::new(&run.stage, process.expecting(&member.expected_errors));
         server.inspect(|server| log.runs_on(*server));
         let program = output::on_end(program, &log.clone(), move |end| {
             // An adapter is killed at each timeout.
@@ -263,6 +281,7 @@ impl Adapter {
                     last_line.unwrap_or_default()
                 )));
                 startup.count(&end);
+                note_death(&log, &end);
                 log.ended(ProcessEnd { is_supervised: true, ..end });
             }
         });

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use stormglass_harness::internal::Remark;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::Run;
@@ -40,11 +41,7 @@ impl Run {
             }
             Announces::Probably if is_last_chance => {
                 if timeout(self.setup.deadline, heard).await.is_err() {
-                    let note = format!(
-                        "{} mentions `antithesis_setup` but did not send it before the deadline",
-                        member.host.group
-                    );
-                    self.stage.context().evidence.note(note);
+                    self.stage.context().evidence.note(Remark::SetupNotAnnounced);
                 }
             }
             _ => _ = timeout(UNCERTAIN, heard).await,

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use stormglass_check::printed::{Line, Role};
+use stormglass_harness::internal::Remark;
 use stormglass_harness::internal::cluster::{self, OpSource};
 use stormglass_harness::internal::verdict::{
     Expectation, MissingEvidence, Process, ProcessEnd, ProcessKind, ProcessLog,
@@ -86,7 +87,8 @@ impl Client {
         };
         let log = ProcessLog::new(
             &run.stage,
-            Process::new(&member.host.name, &member.host.group, ProcessKind::Client, expectation),
+            Process::new(&member.host.name, &member.host.group, ProcessKind::Client, expectation)
+                .expecting(&member.expected_errors),
         );
         server.inspect(|server| log.runs_on(*server));
         let input = input_of(run, member);
@@ -102,12 +104,11 @@ impl Client {
             let context = run.stage.context();
             if !succeeded.get()
                 && end.exit != Exit::Stopped
+                && !end.symptoms.is_bug
                 && server.is_some_and(|it| context.faults.has_failing_disk(it))
             {
                 end.is_supervised = true;
-                context
-                    .evidence
-                    .note(format!("{} failed during a fault of its server's disk", member.host.group));
+                context.evidence.note(Remark::ClientSharesFailedDisk { client: &member.host.group });
             }
             run.diagnosis.identify_stop(&mut end);
             stopped.set(end.exit == Exit::Stopped);
@@ -172,20 +173,24 @@ fn start_host(world: World, name: &str, program: Program, input: Option<Vec<u8>>
 /// tests, and that save the output for `stdin-from`.
 fn observed_program(run: &Rc<Run>, member: &'static Member) -> Program {
     let mut program = notice_skip(run, member, run.program(member, &member.run));
-    if run.setup.clients.iter().any(|other| other.stdin_from.as_ref() == Some(&member.host.group)) {
+    let is_audited =
+        run.setup.clients.iter().any(|other| other.stdin_from.as_ref() == Some(&member.host.group));
+    if is_audited {
         program = keep_output(run, member, program);
     }
     if let Some(log) = &run.log {
         program = log.clone().listen(&member.host.name, member.phase == Phase::Final, program);
     } else {
-        let stage = run.stage.clone();
-        program = program.on_line(move |_, line| {
-            let operation = object_of(line).and_then(|line| Line::parse("", line, Role::Call).ok());
-            if operation.is_some_and(|line| line.fields.contains_key("op")) {
-                stage
-                    .context()
-                    .evidence
-                    .note("clients print operations, but the story has no [check] for them");
+        // Another client may check what this one prints.
+        let (stage, is_unchecked) = (run.stage.clone(), Cell::new(!is_audited));
+        program = program.on_line(move |stream, line| {
+            let operation = || object_of(line).and_then(|line| Line::parse("", line, Role::Call).ok());
+            if is_unchecked.get()
+                && stream == Stream::Stdout
+                && operation().is_some_and(|line| line.fields.contains_key("op"))
+            {
+                is_unchecked.set(false);
+                stage.context().evidence.add_gap(MissingEvidence::OperationsUnchecked);
             }
         });
     }

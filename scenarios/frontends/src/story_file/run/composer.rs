@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use stormglass_harness::internal::Remark;
 use stormglass_harness::internal::verdict::{Expectation, MissingEvidence, Process, ProcessKind, ProcessLog};
 use stormglass_sim::process::{Exit, Job};
 use stormglass_sim::task;
@@ -52,10 +53,7 @@ impl Composer {
     pub(super) async fn start(run: &Rc<Run>, nodes: &Rc<[Rc<Node>]>) -> Option<Rc<Composer>> {
         let templates = &run.setup.templates;
         if templates.are_skipped {
-            let note = format!(
-                "the test templates in {FOLDER} did not run, because the story has its own clients; list them in `templates`"
-            );
-            run.stage.context().evidence.note(note);
+            run.stage.context().evidence.note(Remark::TemplatesSkipped { folder: FOLDER });
         }
         if templates.selected.is_empty() {
             return None;
@@ -83,8 +81,7 @@ impl Composer {
     async fn wait_for_setup(&self) {
         while !self.run.listeners.borrow().values().any(|listener| listener.has_completed_setup.get()) {
             if self.run.world.now() >= self.run.setup.deadline {
-                let note = "no program sent `antithesis_setup`, so the test commands started at the deadline";
-                return self.run.stage.context().evidence.note(note);
+                return self.run.stage.context().evidence.note(Remark::SetupNotAnnounced);
             }
             sleep(POLL).await;
         }
@@ -105,11 +102,7 @@ impl Composer {
         });
         for node in spared.iter().filter(|_| !servers.is_empty()).map(|at| &self.nodes[*at]) {
             node.service.acts_as_client.set(true);
-            let note = format!(
-                "{} has test commands and no open port, so it gets the faults of a client",
-                node.name()
-            );
-            self.run.stage.context().evidence.note(note);
+            self.run.stage.context().evidence.note(Remark::TestNodeIsClient { node: node.name() });
         }
     }
 
@@ -220,9 +213,7 @@ impl Composer {
             self.was_interrupted.set(true);
         } else if timeout(self.run.setup.deadline, self.all_end()).await.is_err() {
             self.unfinished().iter().for_each(|command| self.skip(&command.name));
-            let note = "a test command exceeded the `deadline`; a request without a timeout can wait \
-                        indefinitely for a server that has lost power";
-            self.run.stage.context().evidence.note(note);
+            self.run.stage.context().evidence.note(Remark::TestCommandKilled);
         }
         self.running.borrow().iter().for_each(|it| it.job.kill());
         self.all_end().await;

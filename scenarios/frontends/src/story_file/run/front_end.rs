@@ -118,6 +118,9 @@ impl Started {
         if !storm.has_operator {
             run.stage.without_operator();
         }
+        if storm.allows_silence {
+            run.stage.allow_silence_after_disk_errors();
+        }
         run.wait_for_announcement(self.clients.iter().map(|client| client.member)).await;
         sleep(storm.after).await;
         let lasts = self.finish_start(storm).await;

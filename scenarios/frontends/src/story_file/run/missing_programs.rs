@@ -3,10 +3,11 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::env;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::rc::Rc;
 
 use stormglass_harness::Stage;
+use stormglass_harness::internal::Remark;
 use stormglass_sim::guard;
 use stormglass_sim::process::Program;
 
@@ -36,8 +37,13 @@ impl MissingPrograms {
         let of_end = stage.clone();
         stage.context().evidence.add_final_check(move || {
             // No run depends on the answer, so findings do not record these lookups.
-            for warning in names.take().iter().filter_map(|name| guard::unguarded(|| warning(name))) {
-                of_end.context().evidence.note(warning);
+            for name in names.take().iter().filter(|name| guard::unguarded(|| is_on_host(name))) {
+                let (owner, path) = if name.contains('/') {
+                    ("the host", name.clone())
+                } else {
+                    ("your PATH", format!("$PATH/{name}"))
+                };
+                of_end.context().evidence.note(Remark::MissingProgram { name, owner, path: &path });
             }
             Vec::new()
         });
@@ -64,17 +70,14 @@ fn missing_name(line: &str) -> Option<&str> {
     })
 }
 
-fn warning(name: &str) -> Option<String> {
+/// Returns whether the host has a program with this name or path, which the nodes do not see.
+fn is_on_host(name: &str) -> bool {
     if name.contains('/') {
-        let is_program = name.starts_with('/') && name.contains("bin/") && is_hidden_file(Path::new(name));
-        return is_program.then(|| format!("a script did not find {name}; add `readable = [\"{name}\"]`"));
+        return name.starts_with('/') && name.contains("bin/") && is_hidden_file(Path::new(name));
     }
-    let found: PathBuf = env::split_paths(&env::var_os("PATH")?)
-        .map(|folder| folder.join(name))
-        .find(|path| path.is_file())?;
-    is_hidden_file(&found).then(|| {
-        format!("a script did not find {name}, but your PATH has it; add `readable = [\"$PATH/{name}\"]`")
-    })
+    let folders = env::var_os("PATH").unwrap_or_default();
+    let found = env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.is_file());
+    found.is_some_and(|path| is_hidden_file(&path))
 }
 
 /// Returns whether the host has this file outside of the folders that every node sees.

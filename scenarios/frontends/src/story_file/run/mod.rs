@@ -33,7 +33,7 @@ use std::time::Duration;
 use stormglass_harness::internal::cluster::{
     OpMeter, OpWeights, Participants, PhasePlan, Phases, Server, SpikeLimits,
 };
-use stormglass_harness::internal::{RunRequest, StoryKind};
+use stormglass_harness::internal::{Remark, RunRequest, StoryKind};
 use stormglass_harness::weather::Kind;
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::World;
@@ -49,6 +49,7 @@ use self::missing_programs::MissingPrograms;
 use self::nodes::Node;
 use super::member::{Command, Member};
 use super::operations::Log;
+use super::replicas::Guess;
 use super::schema::Phase;
 use super::setup::Setup;
 use crate::assertions::Listener;
@@ -84,7 +85,7 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
     let run = move |stage: Stage| {
         let setup =
             setup.variants().find(|it| it.settings.fit(&stage)).expect("the file was read with all sizes");
-        stage.world().set_file_system(setup.file_system);
+        setup.file_system.inspect(|model| stage.world().set_file_system(*model));
         for condition in &setup.conditions {
             stage.context().conditions.fix(*condition);
         }
@@ -157,7 +158,10 @@ impl Run {
         self.world.set_timing(self.setup.timing);
         if self.setup.progress.is_some() {
             for guess in &self.setup.replicas.guesses {
-                self.stage.context().evidence.note(guess);
+                self.stage.context().evidence.note(match guess {
+                    Guess::Replicas(nodes) => Remark::GuessedReplicas { nodes },
+                    Guess::Unsure(nodes) => Remark::UnknownReplicas { nodes },
+                });
             }
         }
         other_builds::warn_at_end(&self.stage, self.setup);
@@ -214,11 +218,12 @@ impl Run {
             program = quiet::with_script(program);
         }
         // An invariant cannot see a line that stays in a buffer. Clients are not watched.
-        if !self.setup.invariants.is_empty()
-            && self.setup.nodes.iter().any(|node| std::ptr::eq(node, member))
-            && member.environment.iter().all(|(name, _)| name != UNBUFFERED)
+        if !self.setup.invariants.is_empty() && self.setup.nodes.iter().any(|node| std::ptr::eq(node, member))
         {
-            program = program.env(UNBUFFERED, "1");
+            program = program.flushing_lines();
+            if !member.environment.contains_key(UNBUFFERED) {
+                program = program.env(UNBUFFERED, "1");
+            }
         }
         program = member.memory.or(self.memory).into_iter().fold(program, Program::memory);
         program = output::sanitizers::watch(program, &self.stage, &member.host.name, &member.host.group);

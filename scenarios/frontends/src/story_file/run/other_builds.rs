@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use stormglass_harness::Stage;
+use stormglass_harness::internal::Remark;
 use stormglass_sim::guard;
 use stormglass_sim::process::Usage;
 
@@ -13,14 +14,17 @@ pub(super) fn warn_at_end(stage: &Stage, setup: &'static Setup) {
     let of_end = stage.clone();
     stage.context().evidence.add_final_check(move || {
         let evidence = &of_end.context().evidence;
-        for warning in evidence.executed().iter().filter_map(|usage| warning(setup, usage)) {
-            evidence.note(warning);
+        for usage in evidence.executed() {
+            if let Some((name, own)) = other_build(setup, &usage) {
+                evidence.note(Remark::OtherBuild { used: &usage.program, own: &own, name: &name });
+            }
         }
         Vec::new()
     });
 }
 
-fn warning(setup: &Setup, executed: &Usage) -> Option<String> {
+/// Returns the name of a program that the story does not name, and the other build that the user's `PATH` has.
+fn other_build(setup: &Setup, executed: &Usage) -> Option<(String, String)> {
     let (path, mut members) = (Path::new(&executed.program), setup.nodes.iter().chain(&setup.clients));
     let is_named = members.clone().flat_map(|member| member.all_commands()).any(|command| {
         command.path() == path
@@ -30,11 +34,7 @@ fn warning(setup: &Setup, executed: &Usage) -> Option<String> {
         return None;
     }
     let (name, own) = (path.file_name()?.display(), guard::unguarded(|| shadow_of(path))?);
-    Some(format!(
-        "a script ran {}, but your PATH has {}; to test that one, add `readable = [\"$PATH/{name}\"]`",
-        path.display(),
-        own.display()
-    ))
+    Some((name.to_string(), own.display().to_string()))
 }
 
 /// Returns the other file that comes before this program in the user's `PATH`. No run depends on the answer, so

@@ -20,6 +20,7 @@ impl Logs {
     pub(super) fn new(run: &Run, member: &Member) -> Logs {
         let add = |subject, expectation| {
             let process = Process::new(&member.host.name, &member.host.group, subject, expectation)
+                .expecting(&member.expected_errors)
                 .optional(member.host.is_spare);
             ProcessLog::new(&run.stage, process.with_identity_role(identity_role(member, &run.setup.nodes)))
         };

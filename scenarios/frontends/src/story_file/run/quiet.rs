@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use stormglass_harness::internal::Remark;
 use stormglass_sim::process::{Program, REPORTS};
 use stormglass_sim::time::sleep;
 
@@ -61,7 +62,7 @@ impl Run {
                     return;
                 }
             }
-            self.stage.context().evidence.note(format!("{STOP_FAULTS} has suspended the faults"));
+            self.stage.context().evidence.note(Remark::FaultsSuspended { variable: STOP_FAULTS });
             while self.is_quiet() && elapsed() < lasts {
                 sleep(POLL).await;
             }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::setups::Bench;
 use crate::known::suggested_lines;
-use crate::shell::{Finished, has};
+use crate::shell::{Finished, RemarkKind, has};
 
 const CRASH: &str = "sequence = [{ at = '1s', kind = 'crashes', nodes = ['db'], for = '200ms' }]";
 const FULL_DISK: &str = "sequence = [{ at = '1s', kind = 'full-disks', nodes = ['db'], for = '1s' }]";
@@ -141,8 +141,11 @@ pub(super) fn the_operator_looks_before_acting() {
     assert!(!has(&healed.out, RESTART_WARNING), "{}", healed.out);
     bench.0.call("run s.toml --seed 1 -v").code(0).stdout("0 restarts");
     fuzz(cell("forgets-after-disk-error", FAILED_SYNC)).code(1);
-    fuzz(cell("refuses-after-disk-error", FAILED_SYNC)).code(0).stdout(RESTART_WARNING);
-    fuzz(cell("hangs-after-disk-error", FAILED_SYNC)).code(0).stdout(RESTART_WARNING);
+    fuzz(cell("refuses-after-disk-error", FAILED_SYNC)).remark(RemarkKind::OnlyRestartCures);
+    let declaration = "silent-after-disk-errors = true";
+    assert!(is_rejected(&fuzz(cell("hangs-after-disk-error", FAILED_SYNC)).stdout(declaration)));
+    let declared = format!("{declaration}\n{FAILED_SYNC}").leak();
+    fuzz(cell("hangs-after-disk-error", declared)).code(0).stdout(RESTART_WARNING);
     fuzz(cell("none", FAILED_SYNC)).code(0).stdout(EXCUSE);
     fuzz(cell("aborts-after-disk-error", FAILED_SYNC)).code(0).stdout(EXCUSE);
     fuzz(supervised("segfaults-after-disk-error", FAILED_SYNC)).code(1).stdout("SIGSEGV");

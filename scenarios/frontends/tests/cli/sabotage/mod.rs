@@ -24,8 +24,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("sabotage::a_known_sabotage_hides_no_other", pairs::a_known_sabotage_hides_no_other),
     ("sabotage::no_partial_outage_passes", partial::no_partial_outage_passes),
     (
-        "sabotage::maelstrom_tolerates_partial_outages_unless_it_is_strict",
-        partial::maelstrom_tolerates_partial_outages_unless_it_is_strict,
+        "sabotage::maelstrom_rejects_partial_outages_unless_they_are_allowed",
+        partial::maelstrom_rejects_partial_outages_unless_they_are_allowed,
     ),
     ("sabotage::worse_never_passes", evidence::worse_never_passes),
     (

@@ -2,7 +2,7 @@
 
 use super::is_selected;
 use super::setups::Bench;
-use crate::shell::Finished;
+use crate::shell::{Finished, RemarkKind};
 
 const KEY: &str = "keep failing after the recovery, while others succeed";
 const CLIENT: &str = "fewer clients can write than before the faults";
@@ -61,7 +61,7 @@ pub(super) fn no_partial_outage_passes() {
     run(&bench, STORY, "read-only-after-restart").code(3).stdout("writes keep failing");
 }
 
-pub(super) fn maelstrom_tolerates_partial_outages_unless_it_is_strict() {
+pub(super) fn maelstrom_rejects_partial_outages_unless_they_are_allowed() {
     let Some(bench) = Bench::new() else { return };
     let run = |sabotage: &str, seed: u64, flags: &str| {
         bench.0.call(&format!(
@@ -70,11 +70,12 @@ pub(super) fn maelstrom_tolerates_partial_outages_unless_it_is_strict() {
         ))
     };
     for outage in outages() {
-        let seed = (1..=8).find(|seed| run(&outage, *seed, " --strict").code == Some(2)).expect(&outage);
-        run(&outage, seed, "").code(0).stdout("--strict");
+        let seed = (1..=8).find(|seed| run(&outage, *seed, "").code == Some(2)).expect(&outage);
+        run(&outage, seed, "").stdout("Maelstrom accepts this, and so does `--allow unanswered`");
+        run(&outage, seed, " --allow unanswered").code(0).stdout("tolerates partial outages");
     }
-    run("read-only-followers", 1, " --strict").code(0);
-    run("write-once-key", 1, "").code(0);
+    run("read-only-followers", 1, "").code(0);
+    run("write-once-key", 1, " --allow unanswered").code(0);
 }
 
 pub(super) fn look_alikes_of_outages_pass() {
@@ -103,7 +104,7 @@ pub(super) fn an_idle_server_must_be_declared() {
     run(&bench, &STORY.replacen("count = 2", "count = 3", 1), "none")
         .code(3)
         .stdout("db3 exchanged no message");
-    run(&bench, &lenient, "spare").code(0).stdout("`idle = true`");
+    run(&bench, &lenient, "spare").remark(RemarkKind::NotStrict).stdout("`idle = true`");
     run(&bench, &story, "spare").code(3).stdout("db2 exchanged no message");
     run(&bench, &story.replace("ready =", "idle = true\nready ="), "spare").code(0);
 }

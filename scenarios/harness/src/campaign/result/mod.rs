@@ -49,7 +49,7 @@ pub(crate) struct CampaignResult {
     /// A message for each entry of the `--known` file whose failure did not occur in the campaign.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unseen_known: Vec<String>,
-    /// Stored results may have this key. It is carried along, and never read.
+    /// A message for each entry whose id lacks the cause of a failure, with the line that replaces it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) coarse_known: Vec<String>,
     /// The findings of the corpus that are undecided or did not run: the reason for each file.
@@ -102,6 +102,7 @@ impl CampaignResult {
             tally.accept(known);
         }
         self.verdict = conclude(&self.plan, &mut self.stories);
+        self.coarse_known = self.stories.iter().flat_map(|tally| known.replacements(tally)).collect();
         if self.plan.is_whole() && self.is_complete() {
             self.unseen_known = self.stories.iter().flat_map(|tally| known.unseen_entries(tally)).collect();
         }
@@ -144,7 +145,7 @@ impl CampaignResult {
     /// Returns the remarks on the file of known failures and on the corpus.
     pub(crate) fn notices(&self) -> impl Iterator<Item = String> {
         let skipped = self.corpus_skipped.iter().map(|(file, why)| format!("{file}: {why}"));
-        self.unseen_known.iter().cloned().chain(skipped)
+        self.coarse_known.iter().chain(&self.unseen_known).cloned().chain(skipped)
     }
 
     pub(crate) fn is_complete(&self) -> bool {

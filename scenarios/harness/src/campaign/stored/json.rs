@@ -235,7 +235,7 @@ mod tests {
     use crate::campaign::stored::Outcome;
 
     fn result() -> RunResult {
-        let anomaly = |class: &str| FailureSignature::Anomaly { class: class.into() };
+        let anomaly = |class: &str| FailureSignature::Anomaly { class: class.into(), fate: None };
         let history = Failure::new(Verdict::Safety, Violation::new("history", "c", "w"));
         let mut run =
             RunResult::lost("kv/x", u64::MAX, Some("b"), Verdict::Safety, history.violation.clone());

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::campaign::{FailureRate, StoryTally};
-use crate::outcome::{Failure, ID_LENGTH, RunOptions, names_story_file};
+use crate::outcome::{Failure, ID_LENGTH, Remark, RunOptions, names_story_file};
 use crate::story::Story;
 use crate::support::{CommandError, printable};
 
@@ -83,14 +83,32 @@ impl KnownFailures {
     /// Returns a message for each known failure of the tally's story that did not occur in any run.
     pub(crate) fn unseen_entries(&self, tally: &StoryTally) -> Vec<String> {
         let seen: BTreeSet<_> = tally.failure_reports().flat_map(|report| report.failure.ids()).collect();
-        let runs = tally.runs;
+        let runs = &tally.runs.to_string();
         let unseen = self.of_story(&tally.story).filter(|entry| !seen.contains(&entry.id));
         let message = |KnownFailure { place, id, reason, .. }: &KnownFailure| {
-            format!(
-                "{place}: the known failure {id} ({reason}) did not occur in {runs} runs; remove it if it is fixed"
-            )
+            Remark::UnseenKnownFailure { place, id, reason, runs }.to_string()
         };
-        unseen.map(message).collect()
+        unseen.filter(|entry| self.successors(entry, tally).is_empty()).map(message).collect()
+    }
+
+    /// Returns a message for each entry whose id lacks the cause that a failure of the tally has.
+    pub(crate) fn replacements(&self, tally: &StoryTally) -> Vec<String> {
+        let mut messages = Vec::new();
+        for entry @ KnownFailure { place, id, story, reason, .. } in self.of_story(&tally.story) {
+            messages.extend(self.successors(entry, tally).iter().map(|new| {
+                format!("{place}: the id {id} does not tell causes apart; if {new} is the same bug, write `{new} {story}: {reason}`")
+            }));
+        }
+        messages
+    }
+
+    /// Returns the ids of the unlisted failures that would match an entry without their causes.
+    fn successors(&self, entry: &KnownFailure, tally: &StoryTally) -> Vec<String> {
+        let failures = tally.failure_reports().map(|report| report.failure);
+        let unlisted = failures.filter(|failure| self.entry(failure, &tally.story).is_none());
+        let alike =
+            unlisted.filter(|failure| failure.coarse_identities().any(|coarse| coarse.id() == entry.id));
+        alike.map(|failure| failure.identity.id()).collect()
     }
 }
 

@@ -20,8 +20,8 @@ use self::rehearsal::RehearsalSummary;
 use super::FailureRate;
 use crate::outcome::verdict::is_mostly_untested;
 use crate::outcome::{
-    EventCounts, MissingEvidence, PhaseCosts, RunResult, Severity, StoryKind, Tested, Verdict, ViolationKind,
-    is_default,
+    EventCounts, MissingEvidence, PhaseCosts, Remark, RunResult, Severity, StoryKind, Tested, Verdict,
+    ViolationKind, is_default,
 };
 use crate::story::Story;
 use crate::support::printable;
@@ -75,9 +75,9 @@ pub(crate) struct StoryTally {
     /// The findings of the corpus that still fail, by their replay arguments. They count in no field above.
     #[serde(default, rename = "again", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) corpus_failures: BTreeMap<String, RunResult>,
-    /// Whether no finding of the corpus ran, because their stories are gone.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub(super) corpus_orphaned: bool,
+    /// Whether a finding of the corpus has not run because its story is gone, or is not shown to be fixed.
+    #[serde(default, rename = "corpus_orphaned", skip_serializing_if = "is_default")]
+    pub(super) has_unverified_finding: bool,
     /// The known failures that occurred: for each signature key, the reason in the `--known` file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, String>,
@@ -158,7 +158,7 @@ impl StoryTally {
         if is_default(&self.rehearsal) {
             self.rehearsal.clone_from(&other.rehearsal);
         }
-        self.corpus_orphaned |= other.corpus_orphaned;
+        self.has_unverified_finding |= other.has_unverified_finding;
         add_counts(&mut self.failed_without_evidence, &other.failed_without_evidence);
     }
 
@@ -265,7 +265,7 @@ impl StoryTally {
         let line = |(why, count): (String, u64)| {
             let share =
                 if count < self.runs { format!(" in {count} of {} runs", self.runs) } else { String::new() };
-            format!("nothing was tested{share}: {}", printable(&why))
+            Remark::UntestedRuns { share: &share, why: &printable(&why) }.to_string()
         };
         self.untested().into_iter().map(line).collect()
     }
@@ -280,9 +280,9 @@ impl StoryTally {
         self.warnings.clear();
         self.warnings.extend(self.rehearsal_obstacle());
         self.warn_of_shared_ids();
-        if self.corpus_orphaned {
+        if self.has_unverified_finding {
             self.warnings
-                .push("no finding of the corpus ran: correct their `story`, or delete them".to_owned());
+                .push("some findings of the corpus did not run, or are not shown to be fixed".to_owned());
         }
         if self.uncounted_failures > 0 {
             self.warnings.push(format!(

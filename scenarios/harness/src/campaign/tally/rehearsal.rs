@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::campaign::{KnownFailures, RunRequest, StoryTally};
-use crate::outcome::{RunResult, StoryKind, Verdict};
+use crate::outcome::{Remark, RunResult, StoryKind, Verdict};
 use crate::runner::REHEARSAL_SEED;
 use crate::story::Story;
 
@@ -98,7 +98,7 @@ impl StoryTally {
             return None;
         }
         let titles = self.rehearsal.failure.as_ref()?;
-        Some(format!("the test also fails without faults, in its rehearsal: {titles}"))
+        Some(Remark::FailsInRehearsal { titles }.to_string())
     }
 
     /// Returns the rehearsal's warnings, and its failure if that does not keep the story from passing.

@@ -1,4 +1,4 @@
-//! Checks whether a failure found with the POSIX file system model also occurs with the ext4 model.
+//! Checks whether a failure found with the POSIX or XFS model also occurs with the ext4 model.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::support::CommandError;
 /// The timeout for the ext4 check. Runs that have already started still finish.
 const MAX_TIME: Duration = Duration::from_secs(30);
 
-/// The minimum number of runs that must pass on ext4, where the failure may be rarer than with the POSIX model.
+/// The minimum number of runs that must pass on ext4, where the failure may be rarer than with the other model.
 const MIN_TRIES: u64 = 20;
 
 /// The result of trying a finding under the ext4 model.
@@ -25,30 +25,37 @@ pub(crate) enum OnExt4 {
     /// The failure did not occur, and enough runs passed to meet the standard for verifying a fix.
     NotSeen {
         passed: u64,
+        #[serde(skip)]
+        model: FileSystem,
     },
     Undecided {
         passed: u64,
+        #[serde(skip)]
+        model: FileSystem,
     },
 }
 
 impl OnExt4 {
-    /// Makes runs similar to the finding with the ext4 model, if the finding relies on the POSIX model.
+    /// Makes runs similar to the finding with the ext4 model, if the finding relies on another one.
     pub(crate) fn of(
         finding: &SavedRun,
-        posix_rate: &Reproduction,
+        rate: &Reproduction,
         workers: Workers,
         time: TimeBudget,
     ) -> Result<Option<OnExt4>, CommandError> {
-        if finding.expected.as_ref().and_then(|run| run.tested.file_system()) != Some(FileSystem::Posix) {
+        let allows_more = |model: &FileSystem| *model != FileSystem::Ext4;
+        let Some(model) =
+            finding.expected.as_ref().and_then(|run| run.tested.file_system()).filter(allows_more)
+        else {
             return Ok(None);
-        }
+        };
         let mut finding = finding.clone();
         // Similar runs inherit the options of the finding's run.
         if let Some(run) = &mut finding.expected {
             run.rules.forces_ext4 = true;
         }
-        // If the failure rate under the POSIX model is unknown, passing runs decide nothing.
-        let needed = posix_rate.needed_tries();
+        // If the failure rate under the other model is unknown, passing runs decide nothing.
+        let needed = rate.needed_tries();
         let goal = needed.unwrap_or(0).max(MIN_TRIES);
         let mut passed = 0;
         let mut fails = false;
@@ -57,7 +64,7 @@ impl OnExt4 {
         let time = time.map(|amount| amount.min(MAX_TIME));
         try_until(&finding, SimilarRuns::nth, &mut workers.one(), max_tries, time, &mut |_, outcome| {
             fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
-                && outcome.tested.file_system() != Some(FileSystem::Posix);
+                && outcome.tested.file_system().filter(allows_more).is_none();
             let has_tested_something = outcome.tested.nothing.is_empty();
             passed += u64::from(outcome.verdict == Verdict::Holds && has_tested_something);
             fails || passed >= goal
@@ -66,7 +73,11 @@ impl OnExt4 {
             return Ok(Some(OnExt4::Fails));
         }
         let is_decided = needed.is_some() && passed >= goal;
-        Ok(Some(if is_decided { OnExt4::NotSeen { passed } } else { OnExt4::Undecided { passed } }))
+        Ok(Some(if is_decided {
+            OnExt4::NotSeen { passed, model }
+        } else {
+            OnExt4::Undecided { passed, model }
+        }))
     }
 }
 
@@ -74,11 +85,14 @@ impl fmt::Display for OnExt4 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             OnExt4::Fails => f.write_str("the same failure occurs under the ext4 model"),
-            OnExt4::NotSeen { passed } => {
-                write!(f, "the failure appears to need the posix model: {passed} runs passed under ext4")
+            OnExt4::NotSeen { passed, model } => {
+                write!(f, "the failure appears to need the {model} model: {passed} runs passed under ext4")
             }
-            OnExt4::Undecided { passed } => {
-                write!(f, "{passed} runs passed under ext4, too few to tell whether the failure needs posix")
+            OnExt4::Undecided { passed, model } => {
+                write!(
+                    f,
+                    "{passed} runs passed under ext4, too few to tell whether the failure needs {model}"
+                )
             }
         }
     }

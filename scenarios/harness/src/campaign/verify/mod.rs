@@ -21,7 +21,7 @@ use self::coverage::{ENOUGH_SEEDS, VerifiedExtent};
 pub(crate) use self::similar_runs::SimilarRuns;
 use super::reproduction::Reproduction;
 use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
-use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
+use crate::outcome::{Failure, Remark, RunResult, Tolerance, Verdict};
 use crate::support::CommandError;
 pub(crate) use file_system::OnExt4;
 
@@ -89,6 +89,17 @@ impl FixStatus {
         }
     }
 
+    /// Returns whether a corpus with this finding keeps its campaign from passing. If the earlier rate is unknown, no
+    /// number of runs could show a fix, so any that pass must do.
+    pub(crate) fn lacks_evidence(&self) -> bool {
+        matches!(
+            self,
+            Self::Undecided { needed: Some(_), .. }
+                | Self::Undecided { passed: 0, .. }
+                | Self::Unchanged { passed: 0 }
+        )
+    }
+
     /// Returns the finding of the run that failed during verification, if any.
     pub(crate) fn finding(&self) -> Option<&SavedRun> {
         match self {
@@ -126,10 +137,9 @@ impl fmt::Display for FixStatus {
                 f,
                 "undecided: only {passed} similar runs passed, and {needed} are needed to show a fix"
             ),
-            Self::Undecided { passed, needed: None } => write!(
-                f,
-                "undecided: {passed} similar runs passed, but they may also have passed before the change"
-            ),
+            Self::Undecided { passed, needed: None } => {
+                write!(f, "undecided: {}", Remark::FixUnmeasured { passed: &passed.to_string() })
+            }
         }
     }
 }

@@ -11,7 +11,7 @@ use super::{Participants, Phases};
 use crate::faults::actions::{ActionEnd, ActionFailure, RunningAction};
 use crate::faults::membership::MemberStatus;
 use crate::faults::plan::LATE;
-use crate::outcome::{Verdict, Violation};
+use crate::outcome::{Remark, Verdict, Violation};
 use crate::story::context::RunEvidence;
 use crate::support::{printable, span};
 
@@ -126,7 +126,7 @@ impl Phases {
                 let what = format!("the action `{name}` has not finished");
                 let declaration =
                     format!("give its [[node]] `endless = [{name:?}]`, or its requests a timeout");
-                self.evidence.note(super::Strictness::advise(&what, &declaration));
+                self.evidence.note(Remark::NotStrict { what: &what, declaration: &declaration });
             }
         }
     }
@@ -153,11 +153,11 @@ impl Phases {
         let actions = self.faults.actions();
         for (name, counts) in &actions.counts {
             if counts.ok + counts.failed > 0 {
-                let note = (counts.ok == 0).then(|| format!("the action `{name}` never succeeded"));
+                let note = (counts.ok == 0).then_some(Remark::ActionNeverSucceeded { name });
                 self.require_once(RunEvidence::event_of_success(name), note);
             } else if !actions.all.get(name).is_some_and(|action| action.is_endless) {
                 // It may stop its own node on purpose.
-                self.evidence.note(format!("the action `{name}` was never seen to end"));
+                self.evidence.note(Remark::ActionNeverEnded { name });
             }
         }
     }

@@ -37,7 +37,10 @@ impl Cancellation {
         let world = stage.world();
         let abandon_after = self.abandonment_delay(stage, random).filter(|delay| *delay < timeout);
         let called_at = world.now();
+        let faults = &stage.context().faults;
+        faults.abandon_call_at(name, abandon_after.map(|delay| called_at + delay));
         let ending = call(abandon_after.unwrap_or(timeout)).await;
+        faults.abandon_call_at(name, None);
         let took = world.now() - called_at;
         if ending.is_answer() {
             self.latest = Some(took);

@@ -14,7 +14,7 @@ use std::time::Duration;
 use stormglass_sim::time::sleep;
 
 use super::{Examiner, Participants, Phases};
-use crate::outcome::{Confidence, Health, LoadSample, MissingEvidence, RequestClass};
+use crate::outcome::{Confidence, Health, LoadSample, MissingEvidence, Remark, RequestClass};
 use crate::recovery::{OpCategory, Probe, ProbeOp, WantedOp};
 use crate::support::SmallRng;
 
@@ -110,7 +110,7 @@ impl Phases {
             percent_before: before.percent(),
         };
         if health == Health::NoEvidence {
-            self.evidence.note_outage(missing.warning());
+            self.evidence.add_gap(MissingEvidence::UnexaminedErrors);
             return health;
         }
         let is_certain = !is_custom && !self.meter.with(|availability| availability.may_have_shrunk);
@@ -169,7 +169,10 @@ impl Examiner<'_> {
                 error = latest;
             }
             self.stage.context().evidence.transcribe(&format!("a {class}"), &error, false);
-            self.stage.context().evidence.warn(format!("no {class} succeeded without faults: {error}"));
+            self.stage
+                .context()
+                .evidence
+                .warn(Remark::NeverSucceeds { request: &class.to_string(), error: &error });
         }
     }
 

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use stormglass_sim::time::sleep;
 
 use super::{Participants, Phases, RETRY, Server};
-use crate::outcome::{Failure, Health, Verdict, Violation, ViolationKind, excerpt};
+use crate::outcome::{Failure, Health, Remark, Verdict, Violation, ViolationKind, excerpt};
 use crate::support::{printable, span};
 
 /// The longest pause between two comparisons.
@@ -51,9 +51,7 @@ impl Phases {
             {
                 failures.clear();
                 for name in completed {
-                    self.evidence.note_outage(format!(
-                        "the replicas agreed only after the failed action `{name}` was repeated"
-                    ));
+                    self.evidence.note_outage(Remark::AgreedAfterRepeat { name: &name });
                 }
             }
         }
@@ -129,15 +127,12 @@ impl Phases {
         if states.len() > 1 && !states[0].trim().is_empty() {
             if reads_like_error(states[0]) {
                 let state = excerpt(states[0]);
-                self.evidence
-                    .note(format!("the replicas of `{group}` agree on what looks like an error: {state:?}"));
+                self.evidence.note(Remark::StateLooksLikeError { group, state: &format!("{state:?}") });
             }
             self.require_once(event, None);
             self.evidence.check_ran(&format!("the convergence of `{group}`"));
         } else {
-            let note =
-                format!("the convergence of `{group}` was not checked: no two replicas described a state");
-            self.require_once(event, Some(note));
+            self.require_once(event, Some(Remark::ConvergenceUnchecked { group }));
         }
     }
 }

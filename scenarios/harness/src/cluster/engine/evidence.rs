@@ -4,7 +4,7 @@ use stormglass_sim::activity::Phase;
 
 use super::recovery::has_struck;
 use super::{ClusterFrontEnd, Participants, Phases};
-use crate::outcome::MissingEvidence;
+use crate::outcome::{MissingEvidence, Remark};
 use crate::story::context::RunEvidence;
 
 impl Phases {
@@ -25,11 +25,11 @@ impl Phases {
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
         self.evidence.note_operation_kind(name, is_answered);
         let event = RunEvidence::event_of_answer(name);
-        self.require_once(event, (!is_answered).then(|| format!("no `{name}` of the workload was answered")));
+        self.require_once(event, (!is_answered).then_some(Remark::RareOperationUnanswered { name }));
     }
 
     /// Declares an event that some run of a campaign must have. This run has had it, unless there is a `note_of_miss`.
-    pub(super) fn require_once(&self, event: String, note_of_miss: Option<String>) {
+    pub(super) fn require_once(&self, event: String, note_of_miss: Option<Remark<'_>>) {
         // A count of 0 declares the event, and `sometimes` records that it has happened.
         self.evidence.count_event(&event, 0);
         let Some(note) = note_of_miss else { return self.stage.sometimes(&event) };

@@ -2,6 +2,7 @@
 //! leaves out, and what it costs to stretch its storm with idle periods.
 
 use super::{ClusterFrontEnd, Participants, Phases};
+use crate::outcome::Remark;
 use crate::story::context::added_events;
 use crate::support::counted;
 use crate::weather::conditions::Condition;
@@ -31,7 +32,7 @@ impl Phases {
         left_out.retain(|kind| *kind != Kind::Links || self.plan.progress.is_none());
         let names: Vec<_> = left_out.into_iter().map(Kind::written).collect();
         if !names.is_empty() {
-            self.evidence.warn(format!("the test leaves out these default faults: {}", names.join(", ")));
+            self.evidence.warn(Remark::LeftOutFaults { kinds: &names.join(", ") });
         }
     }
 

@@ -3,7 +3,7 @@
 use stormglass_sim::NodeId;
 
 use super::{Participants, Phases};
-use crate::outcome::MissingEvidence;
+use crate::outcome::{MissingEvidence, Remark};
 
 impl Phases {
     pub(super) fn record_idle_servers(&self, participants: &Participants) {
@@ -34,7 +34,7 @@ impl Phases {
                 let is_certain = false;
                 self.report_outages([self.outage(missing, is_certain, None)]);
             } else if has_port {
-                self.evidence.note(missing.warning());
+                self.evidence.note(Remark::IdleServer { node: &self.world.name(node) });
             }
         }
     }

@@ -5,12 +5,17 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use stormglass_sim::NodeId;
 
 use crate::Stage;
+use crate::faults::state::Treatment;
 use crate::outcome::{ErrorSource, StallCause, excerpt};
 use crate::recovery::{Attempt, Availability, DataAccess, OpEnding, PartialOutages};
+
+/// A request that ends sooner without a reply was refused, for example by closing its connection.
+const MIN_SILENCE: Duration = Duration::from_millis(400);
 
 /// The outcomes of a run's operations and requests.
 pub struct OpMeter {
@@ -73,7 +78,10 @@ impl OpMeter {
         if operation.ending.is_answer() {
             return context.evidence.set_failing_operation(client, None);
         }
-        let Some(error) = &operation.error else { return };
+        // The server was not late for a call that the client has abandoned.
+        let is_abandoned =
+            operation.error_source == ErrorSource::Simulator && context.faults.has_abandoned_call(client);
+        let Some(error) = operation.error.as_ref().filter(|_| !is_abandoned) else { return };
         let source = match operation.error_source {
             ErrorSource::Program if is_undisturbed => ErrorSource::ProgramWithoutFaults,
             source => source,
@@ -104,6 +112,7 @@ impl OpMeter {
         asked.retain(|server| self.take_new_messages(host, *server));
         for &server in &asked {
             let has_replied = self.take_new_messages(server, host);
+            self.note_treatment(server, operation, has_replied);
             if has_replied {
                 let name = self.stage.world().name(server);
                 self.with(|availability| availability.note_answer(&name, operation));
@@ -126,8 +135,11 @@ impl OpMeter {
     pub fn add_request(&self, host: NodeId, server: NodeId, request: &Attempt) {
         self.latest_servers.borrow_mut().insert(host, server);
         // The next operation must not be credited with these messages.
-        self.take_new_messages(host, server);
+        let has_arrived = self.take_new_messages(host, server);
         let has_replied = self.take_new_messages(server, host);
+        if has_arrived {
+            self.note_treatment(server, request, has_replied);
+        }
         let name = self.stage.world().name(server);
         self.with(|availability| availability.add_request(&name, request, has_replied));
         self.count(server, request.ending);
@@ -141,6 +153,32 @@ impl OpMeter {
         if request.ending.is_answer() && self.stage.world().data_messages(server, host) > replies {
             self.stage.context().faults.note_ready(server, request.during.start);
         }
+    }
+
+    /// Tells the operator how a server has treated a request that has reached it.
+    fn note_treatment(&self, server: NodeId, request: &Attempt, has_replied: bool) {
+        let (world, during) = (self.stage.world(), &request.during);
+        // A client that retries takes long although the server closes each of its connections at once.
+        let closes_connections = || {
+            let drops = world.served(server).dropped_at;
+            let drops = &drops[drops.partition_point(|at| *at <= during.start)..];
+            drops.len() > 1 && drops[0] < during.start + MIN_SILENCE
+        };
+        let treatment = match has_replied {
+            true if request.ending.is_answer() => Treatment::Answered,
+            false if during.end - during.start >= MIN_SILENCE && !closes_connections() => {
+                Treatment::Silent(1)
+            }
+            // The client has not waited.
+            false
+                if request.error_source == ErrorSource::Simulator
+                    && during.end - during.start < MIN_SILENCE =>
+            {
+                return;
+            }
+            _ => Treatment::Refused,
+        };
+        self.stage.context().faults.operator().inspect(|operator| operator.note_treatment(server, treatment));
     }
 
     pub(super) fn latest_server(&self, host: NodeId) -> Option<NodeId> {

@@ -57,7 +57,7 @@ pub use self::participants::{ClusterFrontEnd, OpSource, Participants, PendingCal
 pub use self::peaks::SpikeLimits;
 use self::read_back::Ending;
 use self::recovery::NodeFailed;
-pub use self::strictness::{AdviceSyntax, Strictness};
+pub use self::strictness::Strictness;
 pub use super::invariant::{CompiledInvariant, InvariantError, InvariantMonitor};
 use crate::Stage;
 pub use crate::faults::actions::{Action, ActionEnd, MemberChange, MembershipHooks, PerformAction};
@@ -262,7 +262,8 @@ impl Phases {
     /// Tells the storm the groups of replicas, how to wait for a server, and which clients it may tell to rest.
     fn describe_cluster_to_injector(&self, participants: &Participants) {
         let nodes = |group: Vec<Rc<dyn Server>>| group.iter().map(|server| server.id()).collect();
-        let groups = Participants::groups(&participants.servers).map(nodes).collect();
+        let groups: Vec<_> = Participants::groups(&participants.servers).map(nodes).collect();
+        self.evidence.watch_disks(&groups);
         self.faults.set_cluster(groups, participants.driver.is_some(), self.plan.progress.is_some());
         let servers = participants.servers.clone();
         self.faults.await_ready_by(Rc::new(move |node| {

@@ -12,7 +12,7 @@ use stormglass_sim::time::sleep;
 use super::driver::ProbeLog;
 use super::read_back::Ending;
 use super::{ClusterFrontEnd, Driver, Examiner, Participants, Phases, Server, StartedClient};
-use crate::outcome::{Baseline, Capability, Health, MissingEvidence, RequestKind, WorkingShare};
+use crate::outcome::{Baseline, Capability, Health, MissingEvidence, Remark, RequestKind, WorkingShare};
 use crate::recovery::{
     OpCategory, Outage, PROBE_TIMEOUT, PartialOutages, Participant, ProbeDepth, ProbeScope,
 };
@@ -175,7 +175,7 @@ impl Phases {
             let call = front_end.pending_call()?;
             let missing = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };
             if call.may_wait {
-                self.evidence.note_outage(missing.warning());
+                self.evidence.note_outage(Remark::DeclaredOutage { what: &missing.warning() });
                 return None;
             } else if self.world.now() >= give_up_at {
                 // The call has nothing to wait for.

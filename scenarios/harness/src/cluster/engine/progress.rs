@@ -9,6 +9,7 @@ use stormglass_sim::time::sleep;
 
 use super::{Participants, Phases, Server};
 use crate::faults::topology::is_majority;
+use crate::outcome::Remark;
 use crate::support::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
@@ -100,7 +101,7 @@ fn warn_of_guessed_replica(phases: &Phases, nodes: &[Rc<dyn Server>], majority: 
     let (Some(absent), false) = (absent, strictness.is_strict) else { return false };
     let what =
         format!("writes stop while one of {} has a fault, and these look like replicas", absent.group());
-    phases.evidence.note(super::Strictness::advise(&what, "set `replicas = []`"));
+    phases.evidence.note(Remark::NotStrict { what: &what, declaration: "set `replicas = []`" });
     true
 }
 

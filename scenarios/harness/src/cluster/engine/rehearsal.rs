@@ -15,8 +15,8 @@ use stormglass_sim::time::sleep;
 
 use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY};
 use crate::outcome::{
-    Baseline, Capability, Experiment, LoadSample, MissingEvidence, RehearsalPlan, RequestKind, Verdict,
-    WorkingShare, excerpt,
+    Baseline, Capability, DiskUse, Experiment, LoadSample, MissingEvidence, RehearsalPlan, Remark,
+    RequestKind, Verdict, WorkingShare, excerpt,
 };
 use crate::recovery::{PROBE_TIMEOUT, Probe, ProbeOp};
 use crate::support::span;
@@ -26,6 +26,10 @@ use crate::weather::{Kind, Strike, Target};
 const WORKLOAD: Duration = Duration::from_secs(2);
 
 const DOWNTIME: Duration = Duration::from_millis(100);
+
+/// A server keeps its data on its disk if it syncs this often, and once for so many writes.
+const MIN_SYNCS: u64 = 5;
+const WRITES_PER_SYNC: u64 = 4;
 
 impl Phases {
     /// Performs the steps above.
@@ -37,10 +41,18 @@ impl Phases {
     ) {
         let answer = format!("ready after {}", span(self.world.now()));
         self.evidence.transcribe("the servers start", &answer, true);
+        let servers = [Kind::PowerLosses, Kind::Crashes].map(|kind| front_end.targets_of(kind));
+        let servers = servers.into_iter().max_by_key(Vec::len).unwrap_or_default();
+        let earlier_syncs = Vec::from_iter(servers.iter().map(|node| self.world.syncs(*node)));
         sleep(WORKLOAD).await;
         match &participants.driver {
             Some(driver) => self.rehearse_operations(driver, front_end, plan).await,
             None => self.evidence.rehearsal().baseline = Some(Baseline::default()),
+        }
+        let disk_use = self.disk_use(participants, &servers, &earlier_syncs);
+        self.evidence.rehearsal().baseline.iter_mut().for_each(|baseline| baseline.disk_use = disk_use);
+        if plan.crashes_all {
+            return self.crash_all(participants, &servers).await;
         }
         if let Some(driver) = &participants.driver
             && let Some(experiment) = &plan.experiment
@@ -68,6 +80,31 @@ impl Phases {
                 self.rehearse_restart(participants, node).await;
             }
         }
+    }
+
+    /// Tells from the syncs of the `servers` since the workload began how they use their disks.
+    fn disk_use(&self, participants: &Participants, servers: &[NodeId], earlier_syncs: &[u64]) -> DiskUse {
+        let needed = MIN_SYNCS.max(self.faults.write_count() / WRITES_PER_SYNC);
+        let mut syncing = servers.iter().zip(earlier_syncs);
+        let is_syncing = |(node, earlier): (&NodeId, &u64)| self.world.syncs(*node) - earlier >= needed;
+        let has_written = |node: &NodeId| !self.world.write_log(*node).is_empty();
+        if servers.len() < 2 || !servers.iter().any(has_written) {
+            DiskUse::None
+        } else if participants.driver.is_some() && syncing.all(is_syncing) {
+            DiskUse::Syncs
+        } else {
+            DiskUse::Writes
+        }
+    }
+
+    /// Crashes all servers at once. Their disks keep all that they have written, so the final reads show whether that
+    /// includes their data.
+    async fn crash_all(&self, participants: &Participants, servers: &[NodeId]) {
+        let running = servers.iter().copied().filter(|node| self.world.is_up(*node));
+        let strike = Strike::new(Kind::Crashes, Duration::ZERO, DOWNTIME, running.map(Target::Node));
+        self.faults.strike_now(vec![strike], servers).await;
+        self.wait_until_ready(&participants.servers, "the nodes are ready again after all have crashed")
+            .await;
     }
 
     /// Ends the rehearsal early.
@@ -113,7 +150,8 @@ impl Phases {
                 Capability::Clients(RequestKind::Operation(name)) => {
                     let error = self.meter.with(|availability| availability.last_error_of(&found.capability));
                     let error = excerpt(&error.unwrap_or_default());
-                    self.evidence.warn(format!("no `{name}` succeeded without faults: {error}"));
+                    self.evidence
+                        .warn(Remark::NeverSucceeds { request: &format!("`{name}`"), error: &error });
                 }
                 _ => {}
             }

@@ -12,7 +12,7 @@ use stormglass_sim::time::{sleep, timeout};
 
 use super::convergence::reads_like_error;
 use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, RESTART, RETRY, Server};
-use crate::outcome::{Baseline, Capability, Measurement, MissingEvidence, WorkingShare};
+use crate::outcome::{Baseline, Capability, Measurement, MissingEvidence, Remark, WorkingShare};
 
 /// How many rounds over all servers an action gets to succeed once. The pause between the rounds grows.
 const BRIEF_ROUNDS: u32 = 3;
@@ -154,7 +154,7 @@ impl Phases {
                     && trial.successes == 1
                     && let Some(error) = output.lines().find(|line| reads_like_error(line))
                 {
-                    self.evidence.warn(format!("the action `{name}` exits with 0, but prints: {error:.200}"));
+                    self.evidence.warn(Remark::ActionPrintsError { name, error: &format!("{error:.200}") });
                 }
                 if !is_done {
                     trial.failing.push(server);

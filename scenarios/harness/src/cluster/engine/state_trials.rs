@@ -12,7 +12,7 @@ use stormglass_sim::time::sleep;
 
 use super::convergence::reads_like_error;
 use super::{Driver, Participants, Phases, ProbeLog, RETRY, Server};
-use crate::outcome::{Experiment, MissingEvidence, excerpt};
+use crate::outcome::{Experiment, MissingEvidence, Remark, excerpt};
 use crate::recovery::{Probe, ProbeOp};
 
 /// The maximum number of rounds of writes with which the rehearsal tries to change the replicas' `state` output.
@@ -79,7 +79,8 @@ impl Phases {
                 // An obstacle says why the test would pass without testing what it should.
                 self.evidence.set_obstacle(&missing);
             } else {
-                self.evidence.warn(self.plan.strictness.warning(&missing));
+                let declaration = super::Strictness::declaration(&missing);
+                self.evidence.warn(Remark::NotStrict { what: &missing.warning(), declaration });
             }
         }
     }

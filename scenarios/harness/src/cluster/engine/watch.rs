@@ -64,7 +64,10 @@ impl Phases {
         // events, an eighth does.
         let cost = idle.events_per_second.saturating_mul(GAP.as_secs() * REQUESTS).max(1);
         let allowance = (FREE_EVENTS.pow(3) / cost / cost).max(idle.earlier_events / COST_RATIO);
-        let is_affordable = RandomStream::Weather("watch price").open(self.world).below(cost) < allowance;
+        // One seed of each round watches whatever it costs, so that every system is watched.
+        let stream = RandomStream::Weather("watch price").open(self.world);
+        let is_exempt = context.conditions.is_last_of_round(Dimension::Watch);
+        let is_affordable = stream.preset_below(2, is_exempt.into()) == 1 || stream.below(cost) < allowance;
         if !is_affordable {
             context.conditions.settle(Condition::BriefWatch);
             context.conditions.exclude(Condition::LongWatch, "it would cost too many events");

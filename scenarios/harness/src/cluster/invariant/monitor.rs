@@ -12,7 +12,7 @@ use stormglass_sim::NodeId;
 
 use super::{CompiledInvariant, Invariant, InvariantRule, NODE, START};
 use crate::Stage;
-use crate::outcome::{Failure, FailureSignature, MissingEvidence, Verdict, Violation};
+use crate::outcome::{Failure, FailureSignature, MissingEvidence, Remark, Verdict, Violation};
 use crate::story::context::RunEvidence;
 use crate::support::{printable, span};
 
@@ -200,7 +200,7 @@ impl InvariantMonitor {
         } else if !self.needs_match() || !self.lines.borrow().is_empty() {
             self.evidence.check_ran(&name);
         } else if self.invariant.is_rare || self.stage.context().is_rehearsal() {
-            self.evidence.note(format!("no line matched the invariant {name:?}"));
+            self.evidence.note(Remark::InvariantUnmatched { name: &format!("{name:?}") });
         } else {
             self.evidence.add_gap(MissingEvidence::InvariantUnmatched { name });
         }

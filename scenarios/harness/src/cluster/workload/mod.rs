@@ -416,7 +416,7 @@ impl<M: Model<Input: Clone>> OpHistory<M::Input, M::Output> for TypedHistory<M> 
     }
 
     fn is_valid(&self) -> bool {
-        self.history.check(None, |_| {}).is_empty()
+        self.history.check(None, &Default::default(), |_| {}).is_empty()
     }
 
     fn record_end(&self) {

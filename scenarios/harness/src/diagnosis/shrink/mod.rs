@@ -59,6 +59,8 @@ pub(crate) struct ShrinkResult {
     pub(crate) after: RunSize,
     pub(crate) runs: u64,
     pub(crate) minimal: Minimality,
+    /// Whether no fault can be removed, and no disk error replaced by a crash.
+    pub(crate) needs_its_faults: bool,
     /// The limit that has ended the search, if one has.
     pub(crate) ended_by: Option<ExhaustedBudget>,
     /// How often runs similar to the shrunk one reproduce its failure, measured with the rest of the budget.

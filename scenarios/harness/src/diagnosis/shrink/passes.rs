@@ -33,6 +33,8 @@ type ShrinkPass = fn(&mut Shrinker<'_>) -> PassResult;
 const COSTLY_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(1.0)];
 const CHEAP_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(0.5)];
 
+const PLAIN_CRASHES: &[ShrinkPass] = &[|shrinker| shrinker.replace_by_crashes()];
+
 /// Gives fixed times to the faults that wait for a number of writes, so that removing operations does not move them.
 /// Costly runs skip this pass: it takes too long, and their failures recur more often if the faults wait for writes.
 const FIXED_TIMES: &[ShrinkPass] = &[|shrinker| shrinker.detach_from_writes()];
@@ -70,9 +72,9 @@ pub(super) fn search(
     progress: &mut dyn FnMut(&RunSize),
 ) -> Result<ShrinkResult, CommandError> {
     let passes = match cost {
-        CandidateCost::High => [COSTLY_STORM, COARSE].concat(),
-        CandidateCost::HighAtFirst => [CHEAP_STORM, FIXED_TIMES, COARSE, THOROUGH].concat(),
-        CandidateCost::Low => [CHEAP_STORM, FIXED_TIMES, THOROUGH].concat(),
+        CandidateCost::High => [COSTLY_STORM, PLAIN_CRASHES, COARSE].concat(),
+        CandidateCost::HighAtFirst => [CHEAP_STORM, PLAIN_CRASHES, FIXED_TIMES, COARSE, THOROUGH].concat(),
+        CandidateCost::Low => [CHEAP_STORM, PLAIN_CRASHES, FIXED_TIMES, THOROUGH].concat(),
     };
     let mut shrinker = Shrinker::new(candidates, progress)?;
     // If the run draws its decisions again from some point, turn them into overrides, which passes can remove.

@@ -41,6 +41,8 @@ pub(super) struct Shrinker<'a> {
     /// Whether every decision is pinned. Even those of workloads and nodes are then calmed one by one.
     pub(super) all_overridden: bool,
     pub(super) minimal: Minimality,
+    /// Whether a crash was tried in place of each disk error.
+    pub(super) has_tried_crashes: bool,
     /// The most faults that an otherwise minimal run may have.
     pub(super) max_faults: usize,
     /// The operations of the original run. They limit the result, since a cluster with fewer faults completes more.
@@ -68,6 +70,7 @@ impl<'a> Shrinker<'a> {
             outcome,
             all_overridden: false,
             minimal: Minimality::Nothing,
+            has_tried_crashes: false,
             mildest: None,
         };
         shrinker.remember();
@@ -106,6 +109,7 @@ impl<'a> Shrinker<'a> {
             after: RunSize::of(&self.decisions),
             runs: self.candidates.runs(),
             minimal: self.minimal,
+            needs_its_faults: self.has_tried_crashes && self.minimal >= Minimality::Faults,
             ended_by: None,
             baseline: Reproduction::default(),
             other: None,

@@ -15,7 +15,7 @@ use super::wait::FaultTrigger;
 use super::{DueFault, Injector, POLL, before};
 use crate::faults::active::{self, Effect};
 use crate::faults::log::FaultScope;
-use crate::faults::state::Failover;
+use crate::faults::state::{Failover, OverdueStop};
 use crate::faults::step::{Fault, FaultOrigin, NodeSelector};
 use crate::support::span;
 use crate::weather::{Kind, NetworkCut, PartitionShape, Setting};
@@ -23,6 +23,9 @@ use crate::weather::{Kind, NetworkCut, PartitionShape, Setting};
 /// The time that a server has between SIGTERM and SIGKILL. Executables get Docker's default.
 const GRACE: Duration = Duration::from_secs(1);
 const GRACE_OF_EXECUTABLES: Duration = Duration::from_secs(10);
+
+/// The further time after which a server that handles the signal counts as hanging. It is systemd's default.
+const STOP_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Returns whether the fault is a thread stall (a *hold*) that applies to the thread which caused this event.
 pub(super) fn can_hold(fault: &Fault, nodes: &TargetNodes, event: &Event) -> bool {
@@ -195,12 +198,10 @@ impl Injector {
         if is_graceful {
             self.terminate(node).await;
         }
-        let is_overdue = is_graceful && world.is_up(node) && world.is_executable(node);
-        if is_overdue {
-            self.shared.borrow_mut().overdue.insert(node);
-        }
+        let overdue = if is_graceful { self.outwait(node).await } else { None };
+        self.shared.borrow_mut().overdue.extend(overdue.map(|why| (node, why)));
         active::stop(world, node, kind);
-        if is_overdue {
+        if overdue.is_some() {
             // The server was killed because it did not stop in time, so this crash is not an injected fault.
             world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
         }
@@ -231,6 +232,28 @@ impl Injector {
         while world.is_up(node) && world.now() < deadline {
             sleep(POLL).await;
         }
+    }
+
+    /// Gives a process that has outlived its grace period the time to show whether it is slow or hangs. Returns why it
+    /// must be killed, if it must. A native node cannot show whether it awaits the signal.
+    async fn outwait(&self, node: NodeId) -> Option<OverdueStop> {
+        let world = self.world;
+        let is_library = self.shared.borrow().libraries.contains(&node);
+        if !world.is_up(node) || is_library || !world.is_executable(node) && !world.is_linked(node) {
+            return None;
+        }
+        if world.is_executable(node) && world.ignores_stop(node) {
+            return Some(OverdueStop::Ignored);
+        }
+        // Some servers wait until their clients disconnect, as PostgreSQL does.
+        active::reset_connections(world, node);
+        let timeout =
+            self.shared.borrow().stop_timeouts.get(&node).map_or(STOP_TIMEOUT, |own| STOP_TIMEOUT.max(*own));
+        let deadline = world.now() + timeout;
+        while world.is_up(node) && world.now() < deadline {
+            sleep(10 * POLL).await;
+        }
+        world.is_up(node).then_some(OverdueStop::Hung(timeout))
     }
 
     /// Returns whether the node had a file to damage.

@@ -82,7 +82,7 @@ impl StormPlan {
         let mut plan = Self::of_timeline(faults);
         plan.script.strategies.push(name.into());
         if mix != StrategyMix::default() {
-            plan.remark = Some("--strategy does not apply to the seeds that interrupt a dependency".into());
+            plan.remark = Some(super::StrategyChange::Ignored);
         }
         Some(plan)
     }

@@ -82,7 +82,13 @@ pub(crate) struct StormPlan {
     pub(crate) script: Script,
     pub(crate) planners: Vec<Box<dyn Planner>>,
     /// Why a strategy that the user has chosen does not apply.
-    pub(crate) remark: Option<String>,
+    pub(crate) remark: Option<StrategyChange>,
+}
+
+/// Why a storm does not have the strategy that the user has asked for.
+pub(crate) enum StrategyChange {
+    Unsuited { wanted: &'static str, need: &'static str, got: &'static str },
+    Ignored,
 }
 
 impl StormPlan {

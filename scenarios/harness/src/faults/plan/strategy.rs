@@ -56,8 +56,7 @@ impl StormPlan {
         plan.script.wants_reads = wants_reads;
         if mix.has_weight_for(wanted) {
             let (wanted, got) = (wanted.name(), strategy.name());
-            let remark = |need| format!("the strategy `{wanted}` needs {need}, so its seeds got `{got}`");
-            plan.remark = unmet_need.map(remark);
+            plan.remark = unmet_need.map(|need| super::StrategyChange::Unsuited { wanted, need, got });
         }
         plan
     }

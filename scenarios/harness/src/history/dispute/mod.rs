@@ -1,5 +1,5 @@
 //! What a report needs to know about a violated history: the operations that contradict each other, and the value that
-//! they disagree about. Nothing here affects a verdict.
+//! they disagree about.
 
 mod patterns;
 #[cfg(test)]
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_checker::CollectByInsert;
 use stormglass_checker::workloads::Operation;
 
-pub(crate) use self::patterns::patterns;
+pub(crate) use self::patterns::{is_recognisable, patterns};
 pub(crate) use self::value::{DisputedValue, ReadEvidence};
 pub use super::Contradiction;
 use super::entry::{IndexedOp, OpSpan};

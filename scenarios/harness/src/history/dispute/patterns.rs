@@ -13,7 +13,7 @@ fn literal(value: &str) -> &str {
 }
 
 /// Returns whether a match of this value is unlikely to be chance.
-pub(super) fn is_recognisable(value: &str) -> bool {
+pub(crate) fn is_recognisable(value: &str) -> bool {
     let value = literal(value);
     (MIN_LENGTH..=MAX_LENGTH).contains(&value.len())
         && !value.parse().is_ok_and(|number: u64| number < MIN_NUMBER)

@@ -7,18 +7,41 @@ use std::collections::BTreeMap;
 
 use stormglass_checker::Sort;
 
+use super::ServerDisks;
 use super::entry::{IndexedOp, ReadValue};
 use super::index::{HistoryIndex, IndexedRead, IndexedWrite, KeyHistory, NEVER};
 use crate::outcome::HistorySymptom::{self, Lost, Misordered, NeverWritten, Stale, Undone};
-use crate::outcome::{Failure, FailureSignature};
+use crate::outcome::{Failure, FailureSignature, WriteFate};
 
-/// For each symptom, the index of a read that shows it.
-type SymptomReads = BTreeMap<HistorySymptom, usize>;
+/// The number of wrong reads of one symptom whose writes are sought on the disks.
+const MAX_SOUGHT: usize = 20;
+
+/// For each symptom, the reads that show it.
+type SymptomReads<'a> = BTreeMap<HistorySymptom, Vec<WrongRead<'a>>>;
+
+struct WrongRead<'a> {
+    operation: usize,
+    key: Option<&'a str>,
+    /// The first write that it lacks. Counters do not show that.
+    missed: Option<&'a IndexedWrite>,
+}
+
+/// Returns what became of the writes that these reads lack. A revived deletion is a case of `Written`, so it names the
+/// cause only if no other write is missing.
+fn common_fate(reads: &[WrongRead<'_>], disks: &ServerDisks) -> Option<WriteFate> {
+    let fates = reads.iter().take(MAX_SOUGHT).filter_map(|read| disks.fate(read.key, read.missed?));
+    fates.min_by_key(|fate| *fate as u8)
+}
 
 /// Splits the failure of a history that is not linearizable into one for each symptom. The *final reads* are the last
 /// ones of each client that begin at the time `final_from` or later. If the model does not say what its operations
 /// read, the failure stays as it is.
-pub(crate) fn split(mut failure: Failure, history: &[IndexedOp], final_from: Option<u64>) -> Vec<Failure> {
+pub(crate) fn split(
+    mut failure: Failure,
+    history: &[IndexedOp],
+    final_from: Option<u64>,
+    disks: &ServerDisks,
+) -> Vec<Failure> {
     let mut keys = HistoryIndex::new(history).keys;
     // Skip the keys that were never read, or that have an operation whose effect is not understood.
     keys.retain(|_, key| key.opaque.is_empty() && !key.reads.is_empty());
@@ -26,27 +49,37 @@ pub(crate) fn split(mut failure: Failure, history: &[IndexedOp], final_from: Opt
         return vec![failure];
     }
     let mut examples = SymptomReads::new();
-    for key in keys.values() {
-        examine(key, final_from.unwrap_or(NEVER), &mut examples);
+    for (name, key) in &keys {
+        examine(name.as_deref(), key, final_from.unwrap_or(NEVER), &mut examples);
     }
     // The checker's counterexample shows only one of several symptoms.
     if examples.len() > 1 {
-        for (symptom, read) in &examples {
-            let read = &history[*read].description;
+        for (symptom, reads) in &examples {
+            let read = &history[reads[0].operation].description;
             failure.violation.witness += &format!("\n{}, for example in: {read:.120}", symptom.sentence());
         }
     }
     // `Misordered` is a failure only if it is the only symptom, because users' known failures list only the others.
-    let mut symptoms: Vec<_> = examples.into_keys().filter(|symptom| *symptom != Misordered).collect();
-    if symptoms.is_empty() {
-        symptoms.push(Misordered);
+    let mut causes = Vec::<(HistorySymptom, Option<WriteFate>)>::new();
+    for (symptom, reads) in examples.iter().filter(|(symptom, _)| **symptom != Misordered) {
+        let fate = common_fate(reads, disks);
+        // A dropped write is lost, even if a later one has replaced it before the final reads.
+        let symptom = if *symptom == Stale && fate == Some(WriteFate::Dropped) { Lost } else { *symptom };
+        let kind = |fate| if fate == Some(WriteFate::Revived) { Some(WriteFate::Written) } else { fate };
+        // Milder symptoms are effects of the same cause, unless their writes have had another fate.
+        if causes.iter().all(|(_, graver)| graver.is_none() || fate.is_some() && kind(*graver) != kind(fate))
+        {
+            causes.push((symptom, fate));
+        }
     }
-    let failure_of = |symptom| failure.clone().identified_as(FailureSignature::History { symptom });
-    symptoms.into_iter().map(failure_of).collect()
+    if causes.is_empty() {
+        causes.push((Misordered, None));
+    }
+    failure.split(causes.into_iter().map(|(symptom, fate)| FailureSignature::History { symptom, fate }))
 }
 
 /// Adds the wrong reads of one key to `examples`. The final reads tell a lost write from a stale read.
-fn examine(key: &KeyHistory, final_from: u64, examples: &mut SymptomReads) {
+fn examine<'a>(name: Option<&'a str>, key: &'a KeyHistory, final_from: u64, examples: &mut SymptomReads<'a>) {
     // A counter does not show single writes, so it is compared with the least and the most that it can be.
     let visible_increments = CounterTotals::new(key, |write| write.visible_at, |amount| amount.max(0));
     let called_increments = CounterTotals::new(key, |write| write.span.call, |amount| amount.max(0));
@@ -87,7 +120,10 @@ fn examine(key: &KeyHistory, final_from: u64, examples: &mut SymptomReads) {
             // The read is right, or the loss explains it.
             continue;
         };
-        examples.entry(symptom).or_insert(read.operation);
+        let has_writes =
+            matches!(symptom, Lost | Undone | Stale) && !matches!(read.seen, ReadValue::Count(_));
+        let missed = if has_writes { key.missed(read, read.span.call).next() } else { None };
+        examples.entry(symptom).or_default().push(WrongRead { operation: read.operation, key: name, missed });
     }
 }
 

@@ -16,9 +16,10 @@ fn symptoms<M: Model>(
         Failure::new(Verdict::Safety, Violation::new("", "", "")),
         &IndexedOp::all_of(model, history),
         final_from,
+        &Default::default(),
     );
     let symptom = |failure: Failure| {
-        if let FailureSignature::History { symptom } = failure.identity { Some(symptom) } else { None }
+        if let FailureSignature::History { symptom, .. } = failure.identity { Some(symptom) } else { None }
     };
     failures.into_iter().filter_map(symptom).collect()
 }

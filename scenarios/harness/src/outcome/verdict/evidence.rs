@@ -8,7 +8,7 @@ use stormglass_sim::activity::Activity;
 use super::answers::AnswerSummary;
 use super::rust_story::RustStory;
 use super::{MissingEvidence, Process, ProcessKind, exits};
-use crate::outcome::{ActionCounts, ErrorCounts, Operations, Tested};
+use crate::outcome::{ActionCounts, ErrorCounts, Operations, Remark, Tested};
 
 /// The recorded facts about a run, from which its verdict is computed.
 #[derive(Debug, Default)]
@@ -70,9 +70,9 @@ impl Evidence {
         self.gaps.push(gap);
     }
 
-    /// Adds a note to the result. Campaigns group notes by their text, so leave out values and times.
-    pub(crate) fn note(&mut self, text: impl Into<String>) {
-        self.notes.insert(text.into());
+    /// Adds a note to the result.
+    pub(crate) fn note(&mut self, remark: Remark<'_>) {
+        self.notes.insert(remark.to_string());
     }
 
     /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
@@ -89,7 +89,6 @@ impl Evidence {
         tested.servers.clone_from(&self.servers);
         tested.actions.clone_from(&self.actions);
         tested.longest_stall_ns = self.longest_stall.as_nanos() as u64;
-        tested.notes.extend(self.processes.iter().filter_map(exits::hidden_failure).map(|note| (note, 1)));
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
     }
 

@@ -1,10 +1,13 @@
 //! Decides which exits are failures, and describes the others that a user should know about.
 
+use std::time::Duration;
+
 use stormglass_sim::process::Exit;
 
 use super::process::{ChildRecord, Execution};
 use super::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};
-use crate::outcome::{Failure, FailureSignature, Tested, Verdict, Violation, without_values};
+use crate::faults::state::OverdueStop;
+use crate::outcome::{Failure, FailureSignature, Remark, Tested, Verdict, Violation, without_values};
 use crate::support::span;
 
 /// SIGILL, SIGBUS, SIGFPE and SIGSEGV. A program may exit or abort on purpose so that its
@@ -47,13 +50,13 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
         Expectation::Resident => true,
         _ if end.exit.is_success() => false,
         _ if process.subject != ProcessKind::Client && start.prior_fault == Some(PriorFault::Damage) => {
-            !is_excused(start.prior_fault, end.exit)
+            !is_excused(start.prior_fault, end.exit, end.symptoms.is_bug)
         }
         // A supervised process fails only by a crash or a programming error, and a disk error excuses most of those.
         _ if end.is_supervised => {
             (is_crash || end.is_programming_error || is_defect_of_node(process, end))
                 && !(start.prior_fault == Some(PriorFault::DiskError)
-                    && is_excused(start.prior_fault, end.exit))
+                    && is_excused(start.prior_fault, end.exit, end.symptoms.is_bug))
         }
         // A node may exit with 1 when it is removed from its cluster. Any other error status suggests a panic.
         _ if process.subject == ProcessKind::Node && start.prior_fault == Some(PriorFault::Removal) => {
@@ -66,9 +69,11 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
     }
 }
 
-/// Returns whether a fault of the disk excuses an exit.
-fn is_excused(fault: Option<PriorFault>, exit: Exit) -> bool {
+/// Returns whether a fault of the disk excuses an exit. It excuses only a deliberate one: an exit code, an abort, a panic,
+/// an assertion or an exception that is no programming error.
+fn is_excused(fault: Option<PriorFault>, exit: Exit, is_bug: bool) -> bool {
     matches!(fault, Some(PriorFault::Damage | PriorFault::DiskError))
+        && !is_bug
         && !BUG_SIGNALS.iter().any(|signal| is_by_signal(exit, *signal))
 }
 
@@ -105,6 +110,14 @@ pub(super) fn violation(process: &Process, end: &ProcessEnd) -> Violation {
         {
             format!("\nif it always stops with this code, give its [[node]] `stop-code = {code}`")
         }
+        _ if end.symptoms.is_bug && end.is_supervised && end.symptoms.origin.is_programming_error() => {
+            let class = end.symptoms.origin.class();
+            if class.ends_with("Error") || class.ends_with("Exception") {
+                process.how_to_expect(class)
+            } else {
+                String::new()
+            }
+        }
         _ => String::new(),
     };
     let witness = format!("{} {how} with {}{}{advice}", process.title(&process.name), end.exit, end.output);
@@ -121,18 +134,30 @@ pub(super) fn failures(process: &Process, end: &ProcessEnd, violation: Violation
     Failure::new(Verdict::Safety, violation).split(symptoms.identities(&process.identity_role, end.exit))
 }
 
+/// Returns the failure of a server that has got its stop signal, and has not ended within this time.
+pub(crate) fn hang_in_stop(name: &str, role: &str, waited: Duration, advice: &str) -> Failure {
+    let witness = format!(
+        "{name} handles its stop signal, but still ran {} later, and was killed\n{advice}",
+        span(waited)
+    );
+    let violation = Violation::new("claim", format!("the node {role} stops when it is asked to"), witness);
+    Failure::new(Verdict::Liveness, violation).stuck(role, None)
+}
+
 /// Returns whether a child's end fails the run. Those of clients and tests may crash, since a test may expect that.
 fn is_failure_of_child(process: &Process, record: &ChildRecord) -> bool {
     let is_crash = matches!(record.child.exit, Exit::Signal(signal) if CRASH_SIGNALS.contains(&signal));
     let is_of_test = matches!(process.subject, ProcessKind::Client | ProcessKind::Command);
-    is_crash && !is_excused(record.prior_fault, record.child.exit) && !is_of_test
+    is_crash && !is_excused(record.prior_fault, record.child.exit, record.child.is_bug) && !is_of_test
         || is_defect_of_child(process, record)
 }
 
 /// Returns whether a descendant of a node's program has aborted or shown a defect, and no fault explains that.
 fn is_defect_of_child(process: &Process, record: &ChildRecord) -> bool {
     let is_defect = record.child.is_defect || record.child.exit == Exit::Signal(SIGABRT);
-    is_defect && process.is_of_node() && !is_excused(record.prior_fault, record.child.exit)
+    is_defect
+        && process.is_of_node()
+        && !is_excused(record.prior_fault, record.child.exit, record.child.is_bug)
 }
 
 /// Returns the failed children of a process, except one whose status it passed on, as a wrapper script does.
@@ -198,6 +223,17 @@ impl ToleranceReason {
 }
 
 impl ToleratedExit {
+    /// Describes an exit by the fault before it, or else by `why`.
+    pub(super) fn new(process: &str, end: &ProcessEnd, fault: Option<PriorFault>, why: &str) -> Self {
+        let (exit, message) = (&end.exit.to_string(), &quoted(end.symptoms.origin.message.as_deref()));
+        let why = if fault == Some(PriorFault::Removal) { "while it was being removed" } else { why };
+        let remark = match fault.and_then(PriorFault::of_disk) {
+            Some(fault) => Remark::ExitAfterDiskFault { process, exit, fault, message },
+            None => Remark::ToleratedExit { process, exit, why, message },
+        };
+        Self { text: remark.to_string(), cause: ToleranceReason::after(fault) }
+    }
+
     pub(super) fn add_to(self, tested: &mut Tested) {
         match self.cause {
             ToleranceReason::Unknown => *tested.unexplained_exits.entry(self.text.clone()).or_default() += 1,
@@ -215,14 +251,20 @@ pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = Tole
         let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
         let (title, message) = (process.title(&process.role), quoted(origin.message.as_deref()));
         let fault = record.prior_fault.filter(|fault| *fault != PriorFault::Removal);
-        let reason = fault.and_then(PriorFault::explanation).map(|why| format!(" {why}")).unwrap_or_default();
-        let text = format!("the process `{name}` of {title} ended with {exit}{reason}{message}");
+        let (exit, message) = (&exit.to_string(), &message);
+        let text = match fault.and_then(PriorFault::of_disk) {
+            Some(fault) => {
+                let process = &format!("the process `{name}` of {title}");
+                Remark::ExitAfterDiskFault { process, exit, fault, message }.to_string()
+            }
+            None => Remark::ChildEnded { child: name, process: &title, exit, message }.to_string(),
+        };
         (!is_routine).then_some(ToleratedExit { text, cause: ToleranceReason::after(fault) })
     })
 }
 
 /// Quotes a program at the end of a description. Values are left out, so that equal ends are counted together.
-pub(super) fn quoted(message: Option<&str>) -> String {
+fn quoted(message: Option<&str>) -> String {
     message.map(|message| format!(": {}", without_values(message))).unwrap_or_default()
 }
 
@@ -230,41 +272,25 @@ pub(super) fn quoted(message: Option<&str>) -> String {
 pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit> {
     process.starts.iter().filter_map(|start| {
         let (end, title) = (start.end.as_ref()?, process.title(&process.role));
-        if start.ignored_stop {
-            // In `output`, the program's own lines begin with `| `.
-            let last_line = quoted(end.output.lines().rev().find_map(|line| line.strip_prefix("| ")));
-            let text =
-                format!("{title} was killed because it still ran long after its stop signal{last_line}");
+        if start.overdue == Some(OverdueStop::Ignored) {
+            let text = Remark::IgnoredStop { process: &title }.to_string();
             return Some(ToleratedExit { text, cause: ToleranceReason::Unknown });
         }
         if end.is_injected() {
-            let text = format!("{title} went down with its node");
+            let text = Remark::DownWithNode { process: &title }.to_string();
             return (process.subject == ProcessKind::Client)
                 .then_some(ToleratedExit { text, cause: ToleranceReason::Story });
         }
         if is_failure(process, start, end) || end.exit.is_success() && !process.may_be_server() {
             return None;
         }
-        let explanation = start.prior_fault.and_then(PriorFault::explanation);
-        let reason = explanation.unwrap_or(match process.expectation {
+        let why = match process.expectation {
             _ if end.is_supervised => "and was restarted",
             _ if start.prior_fault == Some(PriorFault::Command) => "after one of the story's commands",
             Expectation::Unknown | Expectation::Service => "and was taken for a job",
             _ if process.may_be_server() => "by itself",
             _ => "and was run again",
-        });
-        let message = quoted(end.symptoms.origin.message.as_deref());
-        let text = format!("{title} ended with {} {reason}{message}", end.exit);
-        Some(ToleratedExit { text, cause: ToleranceReason::after(start.prior_fault) })
+        };
+        Some(ToleratedExit::new(&title, end, start.prior_fault, why))
     })
-}
-
-/// Describes a process that reported a failed test and still exited with 0. That is no failure,
-/// because the test may have been retried, or may be expected to fail.
-pub(super) fn hidden_failure(process: &Process) -> Option<String> {
-    let test = process.last_end().filter(|end| end.exit.is_success())?.symptoms.tests.first()?;
-    Some(format!(
-        "{} exited with 0 although it reported that {test} failed: a pipe or a wrapper may hide the exit code",
-        process.title(&process.role)
-    ))
 }

@@ -9,6 +9,7 @@ mod command;
 mod evidence;
 mod exits;
 mod findings;
+mod hidden_tests;
 mod process;
 mod recovery;
 mod rust_story;
@@ -23,11 +24,14 @@ use stormglass_sim::activity::Activity;
 
 pub use self::answers::AnswerSummary;
 pub(crate) use self::recovery::failures_of_last_exit;
-use super::{Failure, MissingEvidence, RunOptions, Severity, Tested, UNTESTED, Verdict, Violation, excerpt};
+use super::{
+    Failure, FailureSignature, MissingEvidence, RunOptions, Severity, Tested, UNTESTED, Verdict, Violation,
+    ViolationKind, excerpt,
+};
 use crate::support::printable;
 pub use command::{COMMAND_CLAIM, Hang, HangCause};
 pub(crate) use evidence::Evidence;
-pub(crate) use exits::survives_last_exit;
+pub(crate) use exits::{hang_in_stop, survives_last_exit};
 pub(crate) use findings::failure_of;
 pub use process::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};
 pub(crate) use process::{ChildRecord, Execution};
@@ -83,6 +87,13 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
             return Conclusion { verdict: Verdict::Excused, failures, gaps, inconclusive, tested };
         }
     }
+    // Replicas that have lost a write need no further cause to differ.
+    if failures.iter().any(|failure| failure.identity.is_loss()) {
+        failures.retain(|failure| {
+            failure.violation.kind() != ViolationKind::Converges
+                || !matches!(failure.identity, FailureSignature::Check { .. })
+        });
+    }
     let suspicious = gaps.iter().filter(|gap| gap.weight() == Severity::Suspicious);
     failures.extend(suspicious.map(|gap| failure_of_gap(gap, &evidence)));
     if failures.is_empty()
@@ -123,6 +134,9 @@ fn check_end_of_run(
         is_node_down = has_failed_node(evidence);
     }
     failures.extend(evidence.processes.iter().flat_map(exits::crashes_of_children));
+    for process in &evidence.processes {
+        hidden_tests::check(process, failures, &mut gaps, tested);
+    }
     evidence.sanitizers.check(failures);
     // The nodes and histories of a story in Rust have a record of their own, which is empty for other front ends.
     let rust_story = &evidence.rust;
@@ -151,12 +165,7 @@ pub(crate) fn failure_of_gap(gap: &MissingEvidence, evidence: &Evidence) -> Fail
     let witness = format!("{}{}\n{}{}", text.what, printable(&answers), text.advice, evidence.last_output);
     let failure = Failure::new(Verdict::Undecided, Violation::new(UNTESTED, text.claim, witness));
     let Some(role) = gap.stuck_role() else { return failure };
-    // Only the signature of a rise in errors includes the error.
-    let error = match gap {
-        MissingEvidence::MoreErrors { .. } => evidence.outage_error.as_deref().map(excerpt),
-        _ => None,
-    };
-    failure.stuck(role, error)
+    failure.stuck(role, evidence.outage_error.as_deref().map(excerpt))
 }
 
 /// Returns whether a campaign is undecided because most of its runs tested nothing.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::Exit;
 
+use crate::faults::state::OverdueStop;
 use crate::outcome::{ErrorOrigin, Symptoms};
 
 /// What a story expects of a process.
@@ -59,13 +60,12 @@ pub enum PriorFault {
 }
 
 impl PriorFault {
-    /// Returns the words with which a report explains an exit by this fault. A command is no certain explanation.
-    pub(super) fn explanation(self) -> Option<&'static str> {
+    /// Returns the words for a fault of the disk.
+    pub(super) fn of_disk(self) -> Option<&'static str> {
         match self {
-            Self::Damage => Some("after a fault had destroyed its data"),
-            Self::DiskError => Some("after an injected disk error"),
-            Self::Removal => Some("while it was being removed"),
-            Self::Command => None,
+            Self::Damage => Some("a fault had destroyed its data"),
+            Self::DiskError => Some("an injected disk error"),
+            Self::Removal | Self::Command => None,
         }
     }
 }
@@ -120,6 +120,8 @@ pub struct ChildExit {
     pub origin: ErrorOrigin,
     /// Whether that error is a failed assertion, a panic or a programming error.
     pub is_defect: bool,
+    /// Whether it is a programming error or damaged memory.
+    pub is_bug: bool,
 }
 
 /// A [`ChildExit`], and the circumstances of its end.
@@ -146,8 +148,8 @@ pub(crate) struct Execution {
     pub(crate) was_probed: bool,
     pub(crate) prior_fault: Option<PriorFault>,
     pub(crate) children: Vec<ChildRecord>,
-    /// Whether the process was killed because it did not end in time after a stop signal.
-    pub(crate) ignored_stop: bool,
+    /// Why the process was killed, if it did not end in time after a stop signal.
+    pub(crate) overdue: Option<OverdueStop>,
     pub(crate) end: Option<ProcessEnd>,
 }
 
@@ -171,6 +173,8 @@ pub struct Process {
     pub(crate) node: Option<NodeId>,
     pub(crate) starts: Vec<Execution>,
     pub(super) is_optional: bool,
+    /// The parts of the errors that are intended, or `None` if the test has no way to declare them.
+    expected_errors: Option<Vec<String>>,
 }
 
 impl Process {
@@ -185,6 +189,7 @@ impl Process {
             node: None,
             starts: Vec::new(),
             is_optional: false,
+            expected_errors: None,
         }
     }
 
@@ -196,6 +201,24 @@ impl Process {
     /// Sets whether the run can pass although the process never starts, as with a spare server.
     pub fn optional(self, is_optional: bool) -> Process {
         Process { is_optional, ..self }
+    }
+
+    /// Sets the `expected-errors` of a table in a story file.
+    pub fn expecting(self, errors: &[String]) -> Process {
+        Process { expected_errors: Some(errors.to_vec()), ..self }
+    }
+
+    pub(crate) fn expects(&self, error: &str) -> bool {
+        self.expected_errors.iter().flatten().any(|part| error.contains(part))
+    }
+
+    /// Returns the line that says how to declare an error, after a line break.
+    pub(crate) fn how_to_expect(&self, error: &str) -> String {
+        let table = if self.subject == ProcessKind::Client { "client" } else { "node" };
+        match self.expected_errors {
+            Some(_) => format!("\nif that is intended, give its [[{table}]] `expected-errors = [{error:?}]`"),
+            None => String::new(),
+        }
     }
 
     pub(crate) fn is_unused(&self) -> bool {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::exits;
 use super::process::Execution;
 use super::{Evidence, Expectation, MissingEvidence, PriorFault, Process, ProcessEnd, ProcessKind};
+use crate::faults::state::OverdueStop;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::span;
 
@@ -315,6 +316,14 @@ fn no_server_stayed_up(evidence: &Evidence) -> Option<MissingEvidence> {
 /// Returns the failures of the latest exit of a process, if it fails the run regardless of what happens later.
 pub(crate) fn failures_of_last_exit(evidence: &Evidence, process: &Process) -> Option<Vec<Failure>> {
     let start = process.starts.last()?;
+    if let (Some(OverdueStop::Hung(waited)), Some(end)) = (start.overdue, &start.end) {
+        let advice = format!(
+            "if it needs longer, give its [[node]] a `stop-timeout`; if it is not meant to stop, add \
+             `except = [\"restarts\"]` to [faults]{}",
+            end.output
+        );
+        return Some(vec![exits::hang_in_stop(&process.name, &process.identity_role, waited, &advice)]);
+    }
     // Ignore a failed client if faults destroyed its servers' data. Such a run is undecided.
     let lacks_servers =
         || process.subject == ProcessKind::Client && group_without_quorum_by_data_loss(evidence).is_some();

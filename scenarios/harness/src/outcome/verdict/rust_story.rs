@@ -7,10 +7,9 @@ use stormglass_sim::activity::{Activity, FailedAttempt, Phase, Traffic};
 
 use super::exits::{ToleranceReason, ToleratedExit};
 use super::{
-    AnswerSummary, Expectation, MissingEvidence, PriorFault, Process, ProcessEnd, ProcessKind, RunExtent,
-    exits,
+    AnswerSummary, Expectation, MissingEvidence, Process, ProcessEnd, ProcessKind, RunExtent, exits,
 };
-use crate::outcome::{Failure, Tested, Verdict, Violation, ViolationKind};
+use crate::outcome::{Failure, Remark, Tested, Verdict, Violation, ViolationKind};
 
 /// A program that fails within this time of starting is reported as having failed to start.
 const STARTUP: Duration = Duration::from_secs(1);
@@ -102,14 +101,9 @@ impl NodeRecord {
             let is_tolerated =
                 |end: &&ProcessEnd| !end.exit.is_success() && !exits::is_failure(&self.process, start, end);
             let end = start.own_end().filter(is_tolerated)?;
-            let reason = start.prior_fault.and_then(PriorFault::explanation).unwrap_or("as the story allows");
-            let message = exits::quoted(end.symptoms.origin.message.as_deref());
-            let text = format!("{} ended with {} {reason}{message}", self.process.name, end.exit);
-            let is_of_disk = ToleranceReason::after(start.prior_fault) == ToleranceReason::Disk;
-            Some(ToleratedExit {
-                text,
-                cause: if is_of_disk { ToleranceReason::Disk } else { ToleranceReason::Story },
-            })
+            let exit = ToleratedExit::new(&self.process.name, end, start.prior_fault, "as the story allows");
+            let is_of_disk = exit.cause == ToleranceReason::Disk;
+            Some(if is_of_disk { exit } else { ToleratedExit { cause: ToleranceReason::Story, ..exit } })
         })
     }
 
@@ -124,13 +118,7 @@ impl NodeRecord {
         let is_unfinished = self.state == ProgramState::Running
             && self.process.expectation == Expectation::Unknown
             && !self.has_listened;
-        is_unfinished.then(|| {
-            format!(
-                "{} was still running at the end, so its last assertions may not have run; `World::wait` waits for \
-                 it, and `stage.runs_indefinitely` declares that it never finishes",
-                self.process.name
-            )
-        })
+        is_unfinished.then(|| Remark::StillRunning { node: &self.process.name }.to_string())
     }
 
     /// Returns whether the program exited with 0 without being asked to stop.
@@ -170,7 +158,7 @@ impl RustStory {
         let unfinished =
             self.nodes.iter().filter(|_| self.awaits_nodes).filter_map(NodeRecord::warning_of_unfinished);
         let stuck = self.servers().filter(|server| server.is_stuck_in_restart());
-        let stuck = stuck.map(|server| format!("{} has not listened since its restart", server.process.name));
+        let stuck = stuck.map(|server| Remark::NotListening { node: &server.process.name }.to_string());
         tested.notes.extend(unfinished.chain(stuck).map(|warning| (warning, 1)));
     }
 

@@ -262,7 +262,13 @@ fn a_crashed_child_fails_unless_a_fault_explains_it() {
         (Code(1), None, Holds, 1),
         (Signal(SIGTERM), None, Holds, 0),
     ] {
-        let child = ChildExit { name: "worker".into(), exit, origin: Default::default(), is_defect: false };
+        let child = ChildExit {
+            name: "worker".into(),
+            exit,
+            origin: Default::default(),
+            is_defect: false,
+            is_bug: false,
+        };
         let start = Execution {
             children: vec![ChildRecord { child, at: Duration::ZERO, prior_fault }],
             ..running(60)

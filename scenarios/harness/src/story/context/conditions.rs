@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use stormglass_sim::World;
+use stormglass_sim::process::Program;
 
 use super::settings::place_in_round;
 use super::{RunEvidence, RunSetup};
-use crate::outcome::{Answer, SettingRules};
+use crate::outcome::{Answer, Remark, SettingRules};
 use crate::support::RandomStream;
 use crate::weather::conditions::{Condition, Dimension, ROUND};
 
@@ -102,7 +103,13 @@ impl SeedConditions {
             return *drawn;
         }
         let condition = self.set_by_user(dimension).unwrap_or_else(|| {
-            let assigned = assigned(dimension, self.setup.random.get().seed, inputs.has_single_server);
+            let assigned = match dimension {
+                // Nodes get their CPUs when they boot, so all seeds that share a start must agree.
+                Dimension::Processors => {
+                    values[self.setup.position().assign(&dimension.setting(), values.len())]
+                }
+                _ => assigned(dimension, self.setup.random.get().seed, inputs.has_single_server),
+            };
             let index =
                 values.iter().position(|value| *value == assigned && Some(assigned) != inputs.excluded);
             // The index passes through a random stream, so that `shrink` can override it with 0, the plain value.
@@ -116,6 +123,20 @@ impl SeedConditions {
         }
         self.settle(condition);
         condition
+    }
+
+    /// Gives a program the CPUs that this seed has drawn.
+    pub fn with_processors(&self, program: Program) -> Program {
+        match self.draw(Dimension::Processors, ConditionInputs::default()) {
+            // A seed must give the same run on a host without hardware breakpoints.
+            Condition::TwoProcessors => program.processors(2).without_debug_registers(),
+            _ => program,
+        }
+    }
+
+    /// Returns whether this is the one seed of its round that gets the last value of a dimension, whatever that costs.
+    pub(crate) fn is_last_of_round(&self, dimension: Dimension) -> bool {
+        place_in_round(&dimension.setting(), self.setup.random.get().seed, ROUND) == ROUND - 1
     }
 
     /// Draws a dimension, unless there is an `obstacle`, which is recorded as the reason.
@@ -192,7 +213,7 @@ impl SeedConditions {
             Answer::No => "it cannot be repeated",
             Answer::Unknown => "the rehearsal did not show whether it can be repeated",
         };
-        self.evidence.note(format!("faults during the setup were not tested, because {why}"));
+        self.evidence.note(Remark::SetupUndisturbed { why });
         false
     }
 

@@ -5,7 +5,12 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{CaughtPanic, Ending, Phase};
 
 use super::RunContext;
-use crate::outcome::verdict::{Execution, NodeRecord, PriorFault, Process, ProcessEnd, ProcessKind};
+use crate::faults::operator::Operator;
+use crate::faults::state::OverdueStop;
+use crate::outcome::verdict::{
+    Execution, NodeRecord, PriorFault, Process, ProcessEnd, ProcessKind, hang_in_stop,
+};
+use crate::outcome::{MissingEvidence, Remark};
 use crate::story::history::History;
 
 const SIGTERM: i32 = 15;
@@ -19,6 +24,10 @@ impl RunContext {
         }
         let world = self.world;
         let rules = &self.setup.story;
+        self.record_hangs_in_stop();
+        if world.shares_statics() {
+            self.evidence.add_gap(MissingEvidence::SharedStatics);
+        }
         let is_server = |node| self.clients.has_listened(node) || self.clients.has_role(node);
         if !rules.is_built_in && world.all_nodes().any(is_server) {
             self.evidence.note_servers();
@@ -27,12 +36,29 @@ impl RunContext {
         self.evidence.set_final_state(nodes, !rules.ends_at_return, self.clients.awaits_answer());
     }
 
+    fn record_hangs_in_stop(&self) {
+        let hang = |node| {
+            let OverdueStop::Hung(waited) = self.faults.take_overdue_stop(node)? else { return None };
+            let advice =
+                "if it is not meant to stop, add to the weather: `.without(weather::Kind::Restarts)`";
+            let name = self.world.name(node);
+            Some(hang_in_stop(&name, name.trim_end_matches(|c: char| c.is_ascii_digit()), waited, advice))
+        };
+        let failures = self.world.all_nodes().filter_map(hang).collect();
+        self.evidence.add_final_check(|| failures);
+    }
+
     /// Records what the runner needs to decide whether the operator's restart could cure this run.
     fn record_unrestarted_servers(&self) {
-        let unrestarted = self.faults.operator().map(|operator| operator.unrestarted()).unwrap_or_default();
+        let operator = self.faults.operator();
+        let names = |servers: Option<Vec<NodeId>>| {
+            servers.into_iter().flatten().map(|it| self.world.name(it)).collect()
+        };
         let is_storm_over = self.world.activity(|activity| activity.phase) == Phase::Calm;
         let mut suspicions = self.evidence.suspicions();
-        suspicions.unrestarted = unrestarted.into_iter().map(|server| self.world.name(server)).collect();
+        suspicions.unrestarted = names(operator.as_ref().map(Operator::unrestarted));
+        suspicions.silent = names(operator.as_ref().map(Operator::silent));
+        suspicions.allows_silence = self.faults.allows_silence();
         suspicions.is_storm_over = is_storm_over;
         suspicions.has_own_ending = is_storm_over && !self.setup.has_front_end && !self.faults.has_workload();
     }
@@ -40,7 +66,8 @@ impl RunContext {
     /// Describes the panics that are tolerated because of disk errors. Call this before the world is dropped.
     pub(crate) fn describe_excused_panics(&self, panics: Vec<CaughtPanic>) -> Vec<String> {
         let describe = |CaughtPanic { node, message, .. }| {
-            format!("{} panicked after an injected disk error: {message:.200}", self.world.name(node))
+            Remark::PanicAfterDiskError { node: &self.world.name(node), message: &format!("{message:.200}") }
+                .to_string()
         };
         panics.into_iter().map(describe).collect()
     }
@@ -91,7 +118,9 @@ impl RunContext {
         let error = ending.error.unwrap_or_default();
         let error = error.trim_start_matches(&ending.exit.to_string()).trim();
         let mut end = ProcessEnd::new(ending.exit, error.lines().flat_map(|line| ["\n", line]).collect());
-        end.symptoms.origin.message = error.lines().next_back().map(str::to_owned);
+        end.symptoms.origin.message = error.lines().next_back().map(|line| line.trim_start().to_owned());
+        end.symptoms.is_bug = end.symptoms.origin.is_bug();
+        end.symptoms.is_defect = end.symptoms.is_bug;
         end.stop_signal = ending.was_terminated.then_some(SIGTERM);
         // A program is allowed to exit after a disk fault.
         end.is_supervised = ending.had_disk_fault || self.clients.may_exit(node);

@@ -5,6 +5,7 @@ use std::cell::Ref;
 use std::collections::BTreeMap;
 
 use super::{RunContext, RunSetup};
+use crate::outcome::Remark;
 use crate::story::starts::SharedStarts;
 use crate::support::RandomStream;
 
@@ -22,7 +23,7 @@ impl DrawnSetting {
 
 /// A seed's position in the sequence in which values are assigned. Seeds with the same boot snapshot share a position.
 #[derive(Clone, Copy)]
-struct SeedPosition {
+pub(super) struct SeedPosition {
     number: u64,
     /// The number of boot snapshots through which consecutive seeds cycle, or 1 without snapshots.
     cycle: u64,
@@ -36,7 +37,7 @@ impl SeedPosition {
     }
 
     /// Returns the index of the value that this position gets, for a setting with `count` values.
-    fn assign(self, name: &str, count: usize) -> usize {
+    pub(super) fn assign(self, name: &str, count: usize) -> usize {
         // If a cycle is long enough for all values, start a new round with each cycle, so that it covers them all.
         let number = if count as u64 <= self.cycle { self.number % self.cycle } else { self.number };
         let place = number % count as u64;
@@ -58,6 +59,12 @@ pub(super) fn place_in_round(name: &str, seed: u64, count: usize) -> usize {
 /// Scrambles a number, with one step of SplitMix64.
 fn mix(mut number: u64) -> u64 {
     stormglass_sim::chance::split_mix(&mut number)
+}
+
+impl RunSetup {
+    pub(super) fn position(&self) -> SeedPosition {
+        SeedPosition::of(self.random.get().seed, if self.shares_start.get() { self.starts } else { None })
+    }
 }
 
 impl RunContext {
@@ -85,16 +92,14 @@ impl RunContext {
 
     /// Returns the position of the value that a replayed finding has stored, or else of the one that the round assigns.
     fn draw_index(&self, name: &str, values: &[String]) -> usize {
-        let RunSetup { options, random, shares_start, starts, .. } = &*self.setup;
-        let position = SeedPosition::of(random.get().seed, if shares_start.get() { *starts } else { None });
-        let assigned = position.assign(name, values.len());
+        let options = &self.setup.options;
+        let assigned = self.setup.position().assign(name, values.len());
         let stored_index = |stored: &BTreeMap<String, String>| {
             let value = stored.get(name)?;
             // Try the assigned index first, because the list may contain the same value several times.
             let index = [assigned].into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
             if index.is_none() {
-                self.evidence
-                    .note(format!("the finding has {name} = {value}, which the story no longer lists"));
+                self.evidence.note(Remark::SettingGone { name, value });
             }
             index
         };

@@ -167,6 +167,7 @@ impl FailedRun {
 
         lines.extend(report::file_system_line(&self.outcome));
         lines.extend(report::disk_error_lines(&self.outcome));
+        lines.extend(handled.advice);
         lines.extend(summary.map(|summary| format!("shrunk to: {summary}")));
         lines.extend(
             handled.excerpt.text.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()),

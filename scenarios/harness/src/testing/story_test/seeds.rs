@@ -13,8 +13,8 @@ use super::failure::{CorpusFinding, FailedRun};
 use super::progress::TestProgress;
 use super::{Settings, profile, registry, story_name};
 use crate::campaign::{
-    Campaign, CampaignEvent, CampaignPlan, FixStatus, KnownFailures, Pool, SEARCH_TIME, SavedRun,
-    continue_past_known, cores, stored_rate, verify,
+    Campaign, CampaignEvent, CampaignPlan, FixStatus, KnownFailures, Pool, SavedRun, continue_past_known,
+    cores, search_time, stored_rate, verify,
 };
 use crate::report;
 use crate::story::Story;
@@ -23,7 +23,7 @@ use crate::support::{CommandError, Stopwatch, print_note, printable};
 use crate::testing::seeds::{Seeds, is_replay};
 use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 
-/// Whether a test of this program has already warned about saved findings that no test replays.
+/// Whether a test of this program has already warned about damaged findings.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
 
 /// The environment variable with which a test prints its rehearsal.
@@ -41,7 +41,8 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     let began = Stopwatch::start();
     let mut pool = settings.limits.pool(cores());
     let known = KnownFailures::default().with_those_of(story);
-    let mut corpus = if is_replay() { Vec::new() } else { read_corpus(&settings.corpus, story)? };
+    let (mut corpus, orphans) =
+        if is_replay() { Default::default() } else { read_corpus(&settings.corpus, story)? };
     for kept in &mut corpus {
         continue_past_known(&mut kept.finding, &known);
     }
@@ -86,9 +87,13 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     }
 
     for kept in corpus.iter().filter(|kept| kept.finding.is_of_system_failure()) {
-        if let Some(failure) = try_similar_runs(kept, &mut pool, &progress)? {
-            return Ok(TestResult::Fails(Box::new(failure)));
+        match try_similar_runs(kept, &mut pool, &progress)? {
+            TestResult::Holds => {}
+            other => return Ok(other),
         }
+    }
+    if !orphans.is_empty() {
+        return Ok(TestResult::Undecided(orphans.join("\n")));
     }
     if let Some((path, why)) = unexplained {
         let advice = "restore what differs, or delete the file if the difference is the fix";
@@ -104,20 +109,29 @@ fn try_similar_runs(
     kept: &CorpusFinding,
     pool: &mut Pool,
     progress: &TestProgress<'_>,
-) -> Result<Option<FailedRun>, CommandError> {
+) -> Result<TestResult, CommandError> {
     // With `None`, the rate at which similar runs failed before the change decides how many must pass now.
     let earlier_rate = stored_rate(&kept.finding, &kept.path);
-    let status = verify(&kept.finding, &earlier_rate, None, pool, SEARCH_TIME, &|text| progress.note(text))?;
+    let status = verify(&kept.finding, &earlier_rate, None, pool, search_time(&earlier_rate), &|text| {
+        progress.note(text)
+    })?;
     let line = format!("{}: {status}", kept.path.display());
     match status {
         FixStatus::NotSeen { .. } => println!("{line}"),
+        _ if status.lacks_evidence() => return Ok(TestResult::Undecided(line)),
         FixStatus::Undecided { .. } => print_note(format!(
             "{line}. This does not fail the test, but the fix is not verified: run more seeds with STORMGLASS_SEEDS"
         )),
         _ => print_note(line),
     }
-    let Some(failed @ SavedRun { expected: Some(outcome), .. }) = status.finding() else { return Ok(None) };
-    Ok(Some(FailedRun { request: failed.request(), outcome: outcome.clone(), kept: None }))
+    let Some(failed @ SavedRun { expected: Some(outcome), .. }) = status.finding() else {
+        return Ok(TestResult::Holds);
+    };
+    Ok(TestResult::Fails(Box::new(FailedRun {
+        request: failed.request(),
+        outcome: outcome.clone(),
+        kept: None,
+    })))
 }
 
 /// Returns the seeds of a test. After a code change, the original seed of a finding may still fail although its shrunk
@@ -131,15 +145,16 @@ fn plan(settings: &Settings, corpus: &[CorpusFinding]) -> CampaignPlan {
     CampaignPlan { from, seeds: Some(count), first_seeds, time_ms, ..CampaignPlan::default() }
 }
 
-/// Reads the findings of a story from a folder that all tests share. Warns of files that are damaged or of no test.
-fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<CorpusFinding>, CommandError> {
+/// Reads the findings of a story from a folder that all tests share. Also returns a message for each finding of
+/// this program that no test replays. Warns of damaged files.
+fn read_corpus(folder: &Path, story: &Story) -> Result<(Vec<CorpusFinding>, Vec<String>), CommandError> {
     let unreadable = |error| CommandError::Usage(format!("{}: {error}", folder.display()));
     let entries = match std::fs::read_dir(folder) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Default::default()),
         entries => entries.map_err(unreadable)?,
     };
     let mut corpus = Vec::new();
-    let mut notes = Vec::new();
+    let (mut notes, mut orphans) = (Vec::new(), Vec::new());
     for entry in entries {
         let path = entry.map_err(unreadable)?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -153,7 +168,7 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<CorpusFinding>, Comma
                 let finding = SavedRun { story: story.name().into(), ..finding };
                 corpus.push(CorpusFinding { path, finding });
             }
-            Ok(finding) if is_orphan(&name, &finding, story) => notes.push(format!(
+            Ok(finding) if is_orphan(&name, &finding, story) => orphans.push(format!(
                 "{}: not run: there is no test `{}`; if it was renamed, change `story` in this file",
                 path.display(),
                 finding.story
@@ -168,7 +183,8 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<CorpusFinding>, Comma
         notes.iter().for_each(|note| print_note(printable(note)));
     }
     corpus.order_by_key(|kept| kept.path.clone());
-    Ok(corpus)
+    orphans.sort();
+    Ok((corpus, orphans))
 }
 
 fn is_named_after(file_name: &str, story: &str) -> bool {

@@ -120,6 +120,7 @@ impl HistoryNote {
 
     pub fn circumstances(&self) -> CheckContext {
         CheckContext {
+            disks: Default::default(),
             completeness: match (self.complete, self.may_lag) {
                 (false, _) => Completeness::Unfinished,
                 (true, true) => Completeness::MayLag,

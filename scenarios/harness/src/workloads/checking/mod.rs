@@ -15,6 +15,7 @@ pub(crate) mod scans;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, CollectByInsert};
 
@@ -24,8 +25,8 @@ use self::scans::WrongScans;
 use super::logs;
 use crate::history::dispute::{Contradiction, Dispute};
 use crate::history::{
-    CheckRules, CheckVerdict, Decision, FoundAnomaly, Level, ModelName, Producer, Recorder, changes,
-    read_back,
+    CheckRules, CheckVerdict, Decision, FoundAnomaly, IndexedOp, Level, ModelName, Producer, Recorder,
+    ServerDisks, changes, read_back,
 };
 use crate::outcome::{Failure, FailureSignature, Verdict};
 
@@ -50,6 +51,7 @@ pub struct CheckContext {
     pub(crate) final_from: Option<u64>,
     /// The mistakes of scans that an exported history notes in its header, since it stores each scan as single gets.
     pub(crate) wrong_scans: WrongScans,
+    pub(crate) disks: ServerDisks,
 }
 
 impl CheckContext {
@@ -99,11 +101,12 @@ pub fn check(
     // The checker could not read an operation, for example.
     let is_unusable = matches!(decision.conclusion, CheckVerdict::Failed(_));
     let final_from = context.final_from.or_else(|| final_reads_from(&history.operations, context));
-    let mut result = CheckResult { dispute, ..CheckResult::of(decision, rules, final_from) };
+    let mut result = CheckResult { dispute, ..CheckResult::of(decision, rules, final_from, &context.disks) };
     if is_unusable {
         return result;
     }
     result.read_back(&converted, &history.clients, rules, context.completeness);
+    result.explain_loss(&converted, &history.clients, rules, context);
     if rules.model() == Some(ModelName::Kv) {
         result.further.extend(WrongScans::of(history).or(&context.wrong_scans).failures(rules));
     }
@@ -177,8 +180,8 @@ impl CheckRules {
 }
 
 impl CheckResult {
-    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Self {
-        let failures = decision.failures(rules, final_from);
+    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>, disks: &ServerDisks) -> Self {
+        let failures = decision.failures(rules, final_from, disks);
         let Decision { allowed, remarks, .. } = decision;
         let is_decided = failures.iter().all(|failure| failure.verdict == Verdict::Safety);
         Self { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
@@ -222,10 +225,55 @@ impl CheckResult {
         self.dispute.get_or_insert_with(|| Dispute::of_workload(history, contradiction));
         self.is_decided = true;
     }
+
+    /// If faults have lost a write, adds its fate to that failure, which then stands for the cycles that a loss causes.
+    fn explain_loss(
+        &mut self,
+        history: &[Operation],
+        clients: &ClientNames,
+        rules: &CheckRules,
+        context: &CheckContext,
+    ) {
+        let is_violated = self.failures.iter().chain(&self.further).any(|it| it.verdict == Verdict::Safety);
+        if !is_violated
+            || context.storm_ended_at.is_none()
+            || !context.is_complete()
+            || rules.allow.contains(&Kind::Lost)
+        {
+            return;
+        }
+        let history = &*rules.as_reads_and_writes(history);
+        let found = rules.index_writes(history).and_then(|due| read_back::find(&due, history, clients));
+        let Some(anomaly) = found.filter(|anomaly| anomaly.kind == Kind::Lost) else { return };
+        let plain = signature_of(Kind::Lost);
+        if rules.level.isolation().is_some() {
+            let cycles =
+                Vec::from_iter(self.failures.extract_if(.., |failure| may_be_effect_of_loss(failure)));
+            self.further.retain(|failure| failure.identity != plain);
+            let mut loss = rules.not_read_back(Kind::Lost, &anomaly.sentence).identified_as(plain.clone());
+            if let Some(cycle) = cycles.into_iter().next() {
+                loss.violation.witness +=
+                    &format!("\nto the checker, this looks like:\n{}", cycle.violation.witness);
+                loss.former = Some(cycle.identity);
+            }
+            self.failures.insert(0, loss);
+        }
+        let fate = context.disks.fate_of(IndexedOp::of(&history[anomaly.operations[0]]));
+        for failure in self.failures.iter_mut().chain(&mut self.further).filter(|it| it.identity == plain) {
+            failure.identity = FailureSignature::Anomaly { class: Kind::Lost.to_string(), fate };
+        }
+    }
+}
+
+/// Returns whether a failure is an anomaly of transactions that a lost write can cause. It invents and repeats no value.
+fn may_be_effect_of_loss(failure: &Failure) -> bool {
+    use Phenomenon::{DirtyUpdate, DuplicateElements, G1a, G1b, GarbageRead, Internal};
+    let independent = [GarbageRead, DuplicateElements, DirtyUpdate, G1a, G1b, Internal].map(Phenomenon::name);
+    matches!(&failure.identity, FailureSignature::Anomaly { class, .. } if !independent.contains(&class.as_str()))
 }
 
 fn signature_of(kind: Kind) -> FailureSignature {
-    FailureSignature::Anomaly { class: kind.to_string() }
+    FailureSignature::Anomaly { class: kind.to_string(), fate: None }
 }
 
 /// Returns the time from which reads show the final state. There is none while a client still waits

@@ -19,10 +19,6 @@ use crate::linux::kernel::{Kernel, running_node};
 use crate::model::container::{REPORTS, ReportReader};
 use crate::model::disk::Volume;
 
-/// The major device number that makes the reports file look like a pseudoterminal. No simulated
-/// terminal uses it.
-const TERMINAL_MAJOR: u32 = 143;
-
 /// The name of the library that the Antithesis SDKs prefer to the file.
 const SDK_LIBRARY: &str = "libvoidstar.so";
 
@@ -76,10 +72,8 @@ impl Files {
         // Each start of a node counts from 0 again.
         let starts = with_world(|world| world.nodes[running_node().index()].starts);
         let entry = Entry::Pseudo(Pseudo::Reports(reader.clone(), starts << 40 | self.next_serial()));
-        // Present the file as a terminal, so that glibc flushes after each line. The Antithesis C++
-        // SDK never flushes by itself.
-        let status =
-            Status { file_type: libc::S_IFCHR, rdev: libc::makedev(TERMINAL_MAJOR, 0), ..place.status };
+        // The Antithesis C++ SDK never flushes by itself.
+        let status = place.status.like_terminal();
         PseudoFile::open(Place { entry, status, ..place.clone() }, flags)
     }
 }

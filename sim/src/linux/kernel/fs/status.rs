@@ -48,6 +48,13 @@ pub(super) fn ino_of_path(path: &str) -> u64 {
 }
 
 impl Status {
+    /// Returns the status of a pseudo-terminal. glibc flushes such a file after each line, without asking `isatty`.
+    pub(super) fn like_terminal(self) -> Status {
+        // No simulated terminal has this number.
+        const TERMINAL_MAJOR: u32 = 143;
+        Status { file_type: libc::S_IFCHR, rdev: libc::makedev(TERMINAL_MAJOR, 0), ..self }
+    }
+
     /// Describes an empty file of root.
     pub(super) fn new(mount: Mount, ino: u64, mode: u32) -> Status {
         let attributes = Attributes { mode: Some(mode & 0o7777), is_owned: true, ..Attributes::default() };
@@ -133,9 +140,13 @@ impl Caller<'_> {
             Kind::Socket(_) => (&file.anonymous, Mount::Sockets, libc::S_IFSOCK | 0o777),
             _ => (&file.anonymous, Mount::Anonymous, 0o600),
         };
-        inode.get_or_init(|| Status {
-            attributes: self.new_attributes(mode),
-            ..Status::new(mount, FIRST_ANONYMOUS + self.kernel.files.next_serial(), mode)
+        let flushes_lines = matches!(&file.kind, Kind::Pipe(pipe) if pipe.channel.flushes_lines.get());
+        inode.get_or_init(|| {
+            let status = Status {
+                attributes: self.new_attributes(mode),
+                ..Status::new(mount, FIRST_ANONYMOUS + self.kernel.files.next_serial(), mode)
+            };
+            if flushes_lines { status.like_terminal() } else { status }
         })
     }
 

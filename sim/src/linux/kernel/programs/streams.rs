@@ -23,6 +23,11 @@ impl OuterEnd {
         OuterEnd(outer)
     }
 
+    /// Makes glibc flush this stream after each line.
+    pub(crate) fn flush_lines(&self) {
+        self.pipe().channel.flushes_lines.set(true);
+    }
+
     fn pipe(&self) -> &Pipe {
         let Kind::Pipe(pipe) = &self.0.kind else { unreachable!("it was opened as a pipe") };
         pipe

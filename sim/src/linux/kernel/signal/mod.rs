@@ -232,6 +232,12 @@ impl Process {
         signals.files.borrow().iter().filter_map(Weak::upgrade).for_each(|file| file.notify(IN));
     }
 
+    /// Returns whether a signal has no effect, and is not blocked so that a thread can wait for it.
+    pub(crate) fn discards(&self, signal: c_int) -> bool {
+        self.ignores(signal)
+            && self.threads.borrow().iter().any(|it| it.signals.mask.get() & bit(signal) == 0)
+    }
+
     /// Returns whether a signal has no effect. Pid 1 gets only those that it handles.
     fn ignores(&self, signal: c_int) -> bool {
         self.signals.is_ignored(signal)

@@ -2,8 +2,10 @@
 
 use std::hint::black_box;
 use std::ops::Range;
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::bytes;
+use crate::engine::observed::SHARES_STATICS;
 use crate::linux::fork::executable::{Variable, variables};
 use crate::linux::fork::notes::note_once;
 
@@ -35,6 +37,7 @@ pub(in crate::linux::linked) fn without_its_state(parts: Vec<(usize, usize)>) ->
             rust_static_ranges()
         }
         (Some(false), None) => {
+            SHARES_STATICS.store(true, Relaxed);
             note_once(
                 "processes share all static variables, also across restarts: those of this program's #[global_allocator] \
                  cannot be told from the others. Test with the allocator of libc, mimalloc or jemalloc, and with symbols",

@@ -200,7 +200,8 @@ impl Thread {
 
     /// Chooses a word on the stack that looks like a return into generated code. If it is none, it is just never reached.
     fn aim_at_generated_code(&mut self) {
-        if !self.space.code.borrow().has_generated() || !self.may_walk() {
+        let may_aim = self.machine.handle.program.may_use_debug_registers;
+        if !may_aim || !self.space.code.borrow().has_generated() || !self.may_walk() {
             return;
         }
         let (stack, code) =

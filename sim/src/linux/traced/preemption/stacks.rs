@@ -79,4 +79,8 @@ impl Inspect for Machine {
     fn call_handler(&self, pid: i32, signal: i32) -> bool {
         self.kernel.call_handler(pid, signal)
     }
+
+    fn ignores_stop(&self) -> bool {
+        self.discards_stop_signal()
+    }
 }

@@ -46,6 +46,10 @@ pub(super) struct Ext4 {
     retained_blocks: usize,
     /// Whether a commit has failed, which makes the file system read-only.
     is_aborted: bool,
+    /// Whether a rename starts no write-back. Linux's `xfs_rename` starts none, while XFS treats a truncation as ext4 does.
+    pub(super) renames_like_xfs: bool,
+    /// Whether that has made a difference.
+    pub(super) has_renamed_unwritten: bool,
 }
 
 #[derive(Debug, Default)]
@@ -135,6 +139,18 @@ impl Disk {
     pub(super) fn write_back_replacement(&mut self, ino: Ino) {
         if self.tree.file(ino).is_ok_and(|pages| pages.allocates(&(0..u64::MAX))) {
             self.start_write_back(ino);
+        }
+    }
+
+    /// Does the same for a file that is renamed over another, except under the rules of XFS.
+    pub(super) fn write_back_renamed(&mut self, ino: Ino) {
+        match &mut self.ext4 {
+            Some(ext4) if ext4.renames_like_xfs => {
+                ext4.has_renamed_unwritten |=
+                    self.tree.file(ino).is_ok_and(|pages| pages.allocates(&(0..u64::MAX)));
+            }
+            Some(_) => self.write_back_replacement(ino),
+            None => {}
         }
     }
 

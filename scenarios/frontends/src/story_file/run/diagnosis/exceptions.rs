@@ -8,7 +8,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Stream};
 
 use super::{Diagnosis, Observation, ObservationKind};
-use crate::output::{Uncaught, is_programming_error, shown, without_colors};
+use crate::output::{Uncaught, shown, without_colors};
 
 /// The number of exceptions after which one is dropped for each new one.
 const MAX_KEPT: usize = 100;
@@ -114,7 +114,7 @@ impl Diagnosis {
 /// Says which thread a node has lost. The error is left out if it depends on the kind of the fault.
 fn loss(report: &Uncaught) -> String {
     let origin = report.origin();
-    let error = origin.message.as_deref().filter(|_| is_programming_error(&origin));
+    let error = origin.message.as_deref().filter(|_| origin.is_programming_error());
     format!("has lost {} to {}", report.subject(), error.unwrap_or("an exception"))
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use stormglass_harness::internal::Remark;
 use stormglass_harness::internal::cluster::{
     Action, ActionEnd, MemberChange, MembershipHooks, PerformAction, reads_like_error,
 };
@@ -113,14 +114,14 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
     for (kind, is_declared) in [(Kind::Commands, !names.is_empty()), (Kind::Membership, !members.is_empty())]
     {
         if is_declared && !storm.kinds.contains(&kind) && storm.sequence.is_empty() {
-            let note =
-                format!("the nodes have {0}, but `kinds` in [faults] lacks {0}", serde_json::json!(kind));
-            run.stage.context().evidence.note(note);
+            run.stage
+                .context()
+                .evidence
+                .note(Remark::KindNotListed { kind: &serde_json::json!(kind).to_string() });
         }
     }
     for name in nodes.iter().flat_map(|node| node.member.commands.keys()).filter(|it| !names.contains(it)) {
-        let note = format!("the action `{name}` never runs, because [faults] leaves out its nodes");
-        run.stage.context().evidence.note(note);
+        run.stage.context().evidence.note(Remark::ActionOfExemptNodes { name });
     }
     for name in names {
         let all = all.clone();

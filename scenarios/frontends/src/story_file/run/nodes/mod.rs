@@ -208,6 +208,7 @@ impl Node {
             dump: RefCell::default(),
             commands: RefCell::default(),
         });
+        member.stop_timeout.inspect(|timeout| run.stage.context().faults.set_stop_timeout(node.id, *timeout));
         if !member.host.is_spare && member.base.as_ref().is_none_or(|base| base.needs.is_empty()) {
             run.world.restart(node.id);
         }
@@ -354,7 +355,7 @@ impl Node {
                 || self.run.stage.context().faults.is_repaired(self.id),
             is_programming_error: (!self.run.setup.application.is_empty()
                 || self.run.stage.context().faults.is_leaving(self.id) && !self.restarts_after(end.exit))
-                && output::is_programming_error(&end.symptoms.origin),
+                && end.symptoms.origin.is_programming_error(),
             output: end.output + self.run.output.advice(),
             ..end
         }

@@ -17,7 +17,7 @@ use super::{OtherFailure, RunSize};
 use crate::campaign::{RunRequest, SavedRun, seed_of};
 use crate::faults::AppliedFault;
 use crate::outcome::{Failure, FailureSignature, RunOrigin, Verdict, ViolationKind};
-use crate::support::{CommandError, SmallRng};
+use crate::support::{CommandError, Kind, SmallRng};
 
 /// The number of seeds that test whether the failure occurs without any fault.
 const FAULT_FREE_SEEDS: usize = 3;
@@ -29,6 +29,9 @@ const ROUND: usize = 16;
 
 /// The number of seeds with which faults are tried at fixed times.
 const TIMED_SEEDS: usize = 12;
+
+/// The number of times and seeds with which a crash is tried in place of another fault.
+const CRASH_VARIANTS: usize = 8;
 
 /// The number of faults that a reader can follow. With so few, removing operations helps as much as removing faults.
 const FEW_FAULTS: usize = 4;
@@ -98,6 +101,33 @@ impl Shrinker<'_> {
             found.is_some()
         })?;
         found.map_or(Ok(()), |run| self.switch_to(&run.record))
+    }
+
+    /// Tries a plain crash in place of each kind of fault that a report could advise to leave out. A disk error often
+    /// matters only because it makes a server restart.
+    pub(super) fn replace_by_crashes(&mut self) -> PassResult {
+        for kind in Kind::all() {
+            let may_be_blamed =
+                kind.fails_disk() || kind == Kind::PowerLosses && self.outcome.is_down_after_power_loss();
+            if !may_be_blamed || !self.outcome.has_drawn(kind) {
+                continue;
+            }
+            let Some(current) = self.current_storm() else { return Ok(()) };
+            let requests: Vec<_> =
+                (0..CRASH_VARIANTS).map(|variant| current.with_crashes_for(kind, variant)).collect();
+            let (goal, mut found) = (self.candidates.goal(), None);
+            self.candidates.first_accepted(&requests, WHOLE_BUDGET, &mut |record| {
+                found = FailingStorm::new(record)
+                    .filter(|run| run.has(&goal) && !run.record.outcome.has_drawn(kind));
+                found.is_some()
+            })?;
+            if let Some(run) = found {
+                self.switch_to(&run.record)?;
+                self.max_faults = self.max_faults.max(run.size.faults());
+            }
+        }
+        self.has_tried_crashes = !self.candidates.is_exhausted();
+        Ok(())
     }
 
     /// Replaces the planners with their recorded steps (scripts), so that removing one fault changes no other.

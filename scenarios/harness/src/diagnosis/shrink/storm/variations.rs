@@ -16,7 +16,7 @@ use crate::diagnosis::shrink::part::{RunPart, RunSize, is_fault, is_operation};
 use crate::diagnosis::shrink::search::keep_only;
 use crate::faults::shorten::{MaxIntervals, close_gaps, extend_to_next_fault, fix_times};
 use crate::faults::{AppliedFault, Script};
-use crate::support::{RandomStream, SmallRng, WORKLOAD_PHASES};
+use crate::support::{Kind, RandomStream, SmallRng, WORKLOAD_PHASES};
 
 /// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
 const MAX_STEPS: usize = 8;
@@ -94,6 +94,20 @@ impl FailingStorm {
     /// Returns a run whose steps wait for their recorded times instead of a number of acknowledged writes.
     pub(super) fn at_fixed_times(&self, seed: usize) -> RunRequest {
         without_waits_for_writes(self.with_steps(self.steps.clone(), seed))
+    }
+
+    /// Returns a run with crashes in place of the faults of one kind. Even variants crash where such a fault began, and
+    /// odd ones where it ended. A fault that occurs at a rate has no place, so the servers restart at the end instead.
+    pub(super) fn with_crashes_for(&self, kind: Kind, variant: usize) -> RunRequest {
+        let mut steps = self.steps.clone();
+        for fault in steps.iter_mut().filter(|fault| fault.kind == kind) {
+            fault.turn_into_crash(variant % 2 == 1);
+        }
+        edited(self.with_steps(steps, variant / 2), |script| {
+            if script.remove_background(kind) && kind != Kind::PowerLosses {
+                script.final_restart.get_or_insert(0);
+            }
+        })
     }
 
     /// Draws a variation with fewer faults. Most keep a few steps, and move them to the beginning of the storm.

@@ -4,7 +4,9 @@
 use std::cell::RefMut;
 
 use super::RunEvidence;
-use crate::outcome::{Experiment, MissingEvidence, RehearsalReport, RehearsalStep, Suspicions, excerpt};
+use crate::outcome::{
+    Experiment, MissingEvidence, RehearsalReport, RehearsalStep, Remark, Suspicions, excerpt,
+};
 
 impl RunEvidence {
     /// Returns the report of a rehearsal. Release the borrow before any other call.
@@ -18,7 +20,8 @@ impl RunEvidence {
     }
 
     /// Adds a warning to the result of a rehearsal, unless it is already there.
-    pub(crate) fn warn(&self, text: String) {
+    pub(crate) fn warn(&self, remark: Remark<'_>) {
+        let text = remark.to_string();
         let warnings = &mut self.rehearsal().warnings;
         if !warnings.contains(&text) {
             warnings.push(text);
@@ -54,9 +57,9 @@ impl RunEvidence {
     }
 
     /// Warns about an outage. Unlike other notes, the warning remains if the seed is executed again.
-    pub(crate) fn note_outage(&self, warning: String) {
-        self.suspicions().warnings.insert(warning.clone());
-        self.note(warning);
+    pub(crate) fn note_outage(&self, remark: Remark<'_>) {
+        self.suspicions().warnings.insert(remark.to_string());
+        self.note(remark);
     }
 
     /// Notes that the setup has failed during faults, and again after them.

@@ -10,7 +10,7 @@ use stormglass_sim::process::Usage;
 use super::RunEvidence;
 use crate::outcome::verdict::{self, AnswerSummary, Evidence, NodeRecord, Process, SanitizerReport};
 use crate::outcome::{
-    ActionCounts, ErrorCounts, ErrorSource, Failure, MissingEvidence, Operations, QuotedError,
+    ActionCounts, ErrorCounts, ErrorSource, Failure, MissingEvidence, Operations, QuotedError, Remark,
 };
 use crate::recovery::OpEnding;
 
@@ -19,9 +19,9 @@ impl RunEvidence {
         RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.facts)
     }
 
-    /// Adds a note to the result. Campaigns group notes by their text, so leave out values and times.
-    pub fn note(&self, text: impl Into<String>) {
-        self.facts().note(text);
+    /// Adds a note to the result.
+    pub fn note(&self, remark: Remark<'_>) {
+        self.facts().note(remark);
     }
 
     /// Records a *gap*: evidence that the run lacks for a pass.

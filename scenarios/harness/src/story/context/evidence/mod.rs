@@ -16,6 +16,7 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::{NodeId, World};
 
 use super::RunSetup;
+use crate::history::ServerDisks;
 use crate::history::dispute::Dispute;
 use crate::outcome::verdict::Evidence;
 use crate::outcome::{Clue, EventCounts, Examination, Failure, StallCause, Verdict, Violation};
@@ -55,6 +56,7 @@ struct EvidenceState {
     final_checks: Vec<FinalCheck>,
     /// The server that the trace shows as the leader.
     shown_leader: Option<NodeId>,
+    disks: ServerDisks,
     collected: CollectedEvidence,
 }
 
@@ -189,6 +191,16 @@ impl RunEvidence {
     pub(crate) fn end_inconclusive(&self, reason: &str) {
         self.state.borrow_mut().collected.inconclusive.get_or_insert_with(|| reason.to_owned());
         self.world.fail(format!("inconclusive: {reason}"));
+    }
+
+    /// Begins to log the writes to the disks of these groups of replicas.
+    pub(crate) fn watch_disks(&self, groups: &[Vec<NodeId>]) {
+        let logs = |group: &Vec<NodeId>| group.iter().map(|node| self.world.write_log(*node)).collect();
+        self.state.borrow_mut().disks = ServerDisks(groups.iter().map(logs).collect());
+    }
+
+    pub(crate) fn disks(&self) -> ServerDisks {
+        self.state.borrow().disks.clone()
     }
 
     pub(crate) fn ended_by(&self) -> Option<Verdict> {

@@ -4,6 +4,7 @@
 //! and the injector that it uses are in the top module `faults`.
 
 mod disturbance;
+mod durability;
 mod forming;
 mod storm;
 mod time_scale;
@@ -25,7 +26,7 @@ use crate::faults::administrator::Administrator;
 use crate::faults::log::FaultLog;
 use crate::faults::membership::{MemberList, Membership};
 use crate::faults::operator::Operator;
-use crate::faults::state::{Failover, FindLeader, Hook, OperatorState, StormState};
+use crate::faults::state::{Failover, FindLeader, Hook, OperatorState, OverdueStop, StormState};
 use crate::weather::Kind;
 use crate::weather::conditions::Condition;
 
@@ -44,6 +45,7 @@ pub struct FaultControl {
     /// The clients that rest during idle periods.
     paced_clients: RefCell<Vec<NodeId>>,
     disturbance: Cell<disturbance::Disturbance>,
+    abandonments: RefCell<BTreeMap<String, Duration>>,
 }
 
 impl FaultControl {
@@ -66,6 +68,7 @@ impl FaultControl {
             storm_ended_at: Cell::default(),
             paced_clients: RefCell::default(),
             disturbance: Cell::default(),
+            abandonments: RefCell::default(),
         }
     }
 
@@ -180,9 +183,41 @@ impl FaultControl {
         self.storm.borrow().active.has_wrong_clock()
     }
 
-    /// Returns whether a server was killed because it did not exit in time after a stop signal, and clears that flag.
-    pub(crate) fn take_ignored_stop(&self, server: NodeId) -> bool {
+    /// Returns why a server was killed if it did not exit in time after a stop signal, and forgets that.
+    pub(crate) fn take_overdue_stop(&self, server: NodeId) -> Option<OverdueStop> {
         self.with(|storm| storm.overdue.remove(&server))
+    }
+
+    /// Gives a server at least this much time to end after its stop signal.
+    pub fn set_stop_timeout(&self, server: NodeId, timeout: Duration) {
+        self.with(|storm| storm.stop_timeouts.insert(server, timeout));
+    }
+
+    pub(crate) fn allow_silence(&self) {
+        self.with(|storm| storm.operator.allows_silence = true);
+    }
+
+    pub(crate) fn allows_silence(&self) -> bool {
+        self.storm.borrow().operator.allows_silence
+    }
+
+    /// Sets the time at which the current call of a client is abandoned, if it is.
+    pub(crate) fn abandon_call_at(&self, client: &str, at: Option<Duration>) {
+        let mut all = self.abandonments.borrow_mut();
+        _ = match at {
+            Some(at) => all.insert(client.to_owned(), at),
+            None => all.remove(client),
+        };
+    }
+
+    /// Returns whether the call of a client has been abandoned by now.
+    pub(crate) fn has_abandoned_call(&self, client: &str) -> bool {
+        self.abandonments.borrow().get(client).is_some_and(|at| *at <= self.world.now())
+    }
+
+    /// Returns the number of acknowledged writes.
+    pub(crate) fn write_count(&self) -> u64 {
+        self.storm.borrow().progress.writes
     }
 
     /// Returns the time at which the latest storm ended, in nanoseconds.

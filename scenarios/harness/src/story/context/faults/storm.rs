@@ -15,9 +15,9 @@ use crate::faults::log::SkipReason;
 use crate::faults::plan::ending::{FinalRestart, final_outage};
 use crate::faults::plan::repeat::stretch;
 use crate::faults::plan::timeline::{TimedFault, Timeline};
-use crate::faults::plan::{PlanInputs, StormPlan};
+use crate::faults::plan::{PlanInputs, StormPlan, StrategyChange};
 use crate::faults::topology::Topology;
-use crate::outcome::MissingEvidence;
+use crate::outcome::{MissingEvidence, Remark};
 use crate::story::context::ConditionInputs;
 use crate::support::{FaultName, is_kept_by_shrinker};
 use crate::weather::conditions::{Condition, Dimension};
@@ -42,6 +42,10 @@ impl FaultControl {
             let (world, topology) = (self.world, &self.topology(servers, clients));
             if !weather.has_faults() {
                 self.evidence.note_no_faults_wanted();
+            }
+            let weather = self.draw_max_down(weather, servers);
+            if weather.has(Kind::PowerLosses) {
+                self.draw_file_system();
             }
             let actions = &self.with(|storm| storm.actions.all.keys().cloned().collect::<Vec<_>>());
             let mut inputs = PlanInputs {
@@ -169,6 +173,9 @@ impl FaultControl {
 
     /// Runs a storm that consists of these fixed faults.
     pub(crate) async fn inject(&self, strikes: Vec<Strike>, servers: &[NodeId], clients: &[NodeId]) {
+        if strikes.iter().any(|strike| strike.kind == Kind::PowerLosses) {
+            self.draw_file_system();
+        }
         let plan = StormPlan::of_timeline(self.fixed_faults(strikes));
         self.begin_storm(plan, &self.topology(servers, clients), None).await;
         self.end_storm();
@@ -201,8 +208,12 @@ impl FaultControl {
         for line in &plan.script.description {
             self.evidence.add_weather(line.clone());
         }
-        if let Some(text) = plan.remark {
-            self.evidence.note(text);
+        match plan.remark {
+            Some(StrategyChange::Unsuited { wanted, need, got }) => {
+                self.evidence.note(Remark::StrategyUnsuited { wanted, need, got })
+            }
+            Some(StrategyChange::Ignored) => self.evidence.note(Remark::StrategyIgnored),
+            None => {}
         }
         let injector = self.injector(topology.clone());
         Box::pin(async move { injector.storm(&plan.script, plan.planners, weather).await })

@@ -18,7 +18,7 @@ impl Mirror {
         }
         self.written_back_at.set(now);
         let is_on_ext4 = |disk: &mut Disk| {
-            disk.file_system() == FileSystem::Ext4
+            disk.file_system() != FileSystem::Posix
                 && disk.number_of_open(self.file.handle).is_ok()
                 && disk.inode(self.file.number).is_some_and(|it| it.attributes.volume != Volume::Memory)
         };
