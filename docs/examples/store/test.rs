@@ -21,7 +21,6 @@ async fn clients_see_one_copy(stage: Stage) {
     cluster.run(Workload::kv(), client).await;
 }
 
-use stormglass::Weather;
 use stormglass::cluster::Invariant;
 
 #[stormglass::story(workers = 2)]
@@ -29,7 +28,6 @@ use stormglass::cluster::Invariant;
 async fn servers_apply_one_log(stage: Stage) {
     let same_entries = Invariant::one(r"applies entry (?<index>\d+): (?<entry>.*)", "entry").per(["index"]);
     let cluster = stage.cluster().processes("n", 3, store::serve).invariant(same_entries);
-    let weather = Weather::default().max_down(3);
-    let cluster = cluster.weather(weather).clients(stage.setting("clients", [3, 6]));
+    let cluster = cluster.clients(stage.setting("clients", [3, 6]));
     cluster.run(Workload::kv(), client).await;
 }

@@ -55,7 +55,7 @@ macro_rules! any_model {
         #[derive(Clone)]
         pub(crate) enum Input { $($name(<$name as Model>::Input),)+ }
 
-        #[derive(Clone, Debug)]
+        #[derive(Clone, Debug, PartialEq)]
         pub(crate) enum Output { $($name(<$name as Model>::Output),)+ }
 
         impl fmt::Debug for Input {

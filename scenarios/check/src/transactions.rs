@@ -38,8 +38,7 @@ impl CheckSpec {
             ));
         }
         let has_commit = history.iter().any(|it| it.status == Status::Ok && !it.ops.is_empty());
-        let is_read = |op: &Op| !matches!(op, Op::Append { .. } | Op::Write { .. });
-        let has_read = history.iter().any(|it| it.status == Status::Ok && it.ops.iter().any(is_read));
+        let missing_evidence = missing_evidence(history);
         let unknown = history.iter().filter(|transaction| transaction.status == Status::Unknown).count();
         let size = count("transaction", number, unknown);
         self.report_read(number, unknown, &size);
@@ -75,11 +74,31 @@ impl CheckSpec {
         result.remark = format!("{size}{}", result.remark);
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
-        result.missing_evidence = (!has_read).then(|| super::weakness::NO_READ.to_owned());
+        result.missing_evidence = missing_evidence.map(str::to_owned);
         result.format = Some(imported.history.format.to_string());
         result.page =
             drawn.map(|operations| self.page(level, imported.history.timed, operations, &imported.nemesis));
         Ok(result)
+    }
+}
+
+/// Returns why the committed transactions could not have shown a lost write, if they could not.
+fn missing_evidence(history: &[transactions::Transaction]) -> Option<&'static str> {
+    let (mut read, mut written) = (std::collections::BTreeSet::new(), std::collections::BTreeSet::new());
+    for op in history.iter().filter(|it| it.status == Status::Ok).flat_map(|it| &it.ops) {
+        let (key, own, other) = match op {
+            Op::Append { key, .. } | Op::Write { key, .. } => (key, &mut written, &read),
+            Op::Read { key, .. } => (key, &mut read, &written),
+        };
+        if other.contains(key) {
+            return None;
+        }
+        own.insert(key);
+    }
+    if read.is_empty() {
+        Some(super::weakness::NO_READ)
+    } else {
+        (!written.is_empty()).then_some(super::weakness::KEYS_UNREAD)
     }
 }
 

@@ -14,10 +14,12 @@ const MIN_ANSWERS: usize = 10;
 const UNIT_FACTOR: u64 = 500;
 
 pub(super) const NO_READ: &str = "no read was answered, so nothing was checked";
+pub(super) const KEYS_UNREAD: &str = "no key that was written is ever read, so lost writes cannot show";
 
 pub(super) enum Weakness {
     NoRead,
     WrittenKeysUnread,
+    WritesUnread,
     MixedUnits,
     /// A correct recording can look like this too, so it only gets a warning.
     AllOverlap,
@@ -42,12 +44,24 @@ impl Weakness {
         } else if !written.is_empty() && read.is_disjoint(&written) {
             return Some(Self::WrittenKeysUnread);
         }
+        let writes = || {
+            history.iter().filter(|it| !model.read_only(&it.input, it.returned.as_ref().map(|it| &it.output)))
+        };
+        let reads = || answered().filter(|(_, reply)| !is_bare(&reply.output)).map(|(_, reply)| reply);
+        if writes().nth(MIN_ANSWERS - 1).is_some() {
+            let (first_write, first_read) = (writes().map(|it| it.call).min()?, reads().next()?);
+            if is_timed && reads().all(|reply| reply.at < first_write)
+                || written.is_empty() && reads().all(|reply| reply.output == first_read.output)
+            {
+                return Some(Self::WritesUnread);
+            }
+        }
         answered().nth(MIN_ANSWERS - 1).filter(|_| is_timed)?;
         let first_return = answered().map(|(_, reply)| reply.at).min()?;
         let latest_call = answered().map(|(operation, _)| operation.call).max()?;
-        let has_mixed_units = answered()
-            .all(|(operation, reply)| operation.call > 0 && reply.at / operation.call >= UNIT_FACTOR)
-            && answered().any(|(operation, _)| operation.call > MIN_ANSWERS as u64 * 10);
+        let has_mixed_units = answered().all(|(operation, reply)| {
+            reply.at.checked_div(operation.call).is_none_or(|it| it >= UNIT_FACTOR)
+        }) && answered().any(|(operation, _)| operation.call > MIN_ANSWERS as u64 * 10);
         if has_mixed_units {
             Some(Self::MixedUnits)
         } else {
@@ -59,8 +73,9 @@ impl Weakness {
     pub(super) fn missing_evidence(&self) -> Option<&'static str> {
         match self {
             Self::NoRead => Some(NO_READ),
-            Self::WrittenKeysUnread => {
-                Some("no key that was written is ever read, so lost writes cannot show")
+            Self::WrittenKeysUnread => Some(KEYS_UNREAD),
+            Self::WritesUnread => {
+                Some("no read follows a write that is known to have happened, so lost writes cannot show")
             }
             Self::MixedUnits => {
                 Some("calls and returns seem to have different units, so stale reads cannot show")

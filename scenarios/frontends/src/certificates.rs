@@ -18,6 +18,9 @@ const END: &[u8] = b"-----END CERTIFICATE-----";
 const EXTENSIONS: [&str; 5] = ["pem", "crt", "cert", "cer", "der"];
 const SKIPPED: [&str; 4] = ["target", "node_modules", "site-packages", "__pycache__"];
 
+/// The parts of the names of files whose certificates a test expects to be rejected.
+const MEANT_TO_FAIL: [&str; 5] = ["expired", "future", "invalid", "notyet", "not_yet"];
+
 /// The most entries that are looked at in one folder and below it, and the largest file that is read.
 const MAX_ENTRIES: usize = 5000;
 const MAX_BYTES: u64 = 1 << 20;
@@ -56,7 +59,10 @@ impl Certificates {
             } else if metadata.is_dir() && hidden != Some(&next) {
                 let mut names = inputs::names(&next).unwrap_or_default();
                 names.retain(|name| {
-                    !name.as_encoded_bytes().starts_with(b".") && SKIPPED.iter().all(|it| name != it)
+                    let lower = name.to_string_lossy().to_lowercase();
+                    !lower.starts_with('.')
+                        && !SKIPPED.contains(&&*lower)
+                        && !MEANT_TO_FAIL.iter().any(|part| lower.contains(part))
                 });
                 names.sort();
                 entries += 1;

@@ -408,5 +408,5 @@ async fn save_forever(world: stormglass::sim::World, saved_at: Rc<Cell<Duration>
 #[test]
 fn the_panic_after_a_disk_error_is_reported() {
     let exits = campaign("a_server_is_restarted_after_a_disk_error", &[])["tested"]["exits"].to_string();
-    stormglass::internal::RemarkKind::PanicAfterDiskError.assert_in(&exits);
+    stormglass_harness::internal::RemarkKind::PanicAfterDiskError.assert_in(&exits);
 }

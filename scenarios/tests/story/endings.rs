@@ -6,9 +6,9 @@ use std::io;
 use std::time::Duration;
 
 use stormglass::checker::models::kv::Kv;
-use stormglass::internal::RemarkKind;
 use stormglass::sim::process::Exit;
 use stormglass::{Seeds, Stage, Story, Weather, check, story};
+use stormglass_harness::internal::RemarkKind;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};

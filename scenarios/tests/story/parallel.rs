@@ -132,7 +132,7 @@ fn a_program_without_symbols_says_that_it_has_no_points() {
     let mut command = Command::new(stripped);
     command.args(["stormglass", "fuzz", "story/parallel/two_workers", "--seeds", "2", "--jobs", "1"]);
     let output = String::from_utf8(command.current_dir(&folder).output().unwrap().stdout).unwrap();
-    stormglass::internal::RemarkKind::NoPreemptionPoints.assert_in(&output);
+    stormglass_harness::internal::RemarkKind::NoPreemptionPoints.assert_in(&output);
     let words = output.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("preemption points cannot be placed: this program has no symbols"), "{output}");
 }

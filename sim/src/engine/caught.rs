@@ -15,7 +15,9 @@ const MAX_PANICS: usize = 64;
 const MAX_OUTPUT: usize = 4096;
 
 /// Parts of the messages with which the runtimes of Rust and Go report a mistake in the code.
-const PROGRAMMING_PANICS: [&str; 16] = [
+const PROGRAMMING_PANICS: [&str; 18] = [
+    "entered unreachable code",
+    "not yet implemented",
     "index out of bounds: ",
     " out of range for slice of length ",
     "slice index starts at ",

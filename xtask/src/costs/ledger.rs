@@ -33,7 +33,7 @@ struct LedgerStory {
 }
 
 const STORIES: [LedgerStory; 5] = [
-    LedgerStory { name: "paxos/three_default", c_source: None, seeds: 48 },
+    LedgerStory { name: "paxos/three", c_source: None, seeds: 48 },
     LedgerStory { name: "files/linked", c_source: None, seeds: 16 },
     LedgerStory { name: "files/embedded", c_source: None, seeds: 16 },
     LedgerStory { name: "raft", c_source: Some("src/kv.c"), seeds: 16 },

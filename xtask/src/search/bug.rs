@@ -25,15 +25,6 @@ pub(super) enum Protocol {
     Chain,
 }
 
-/// The faults of a bug's story.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Faults {
-    /// An explicit list of every kind of fault that the correct server survives.
-    Listed,
-    /// The kinds that a story gets if it lists none.
-    Default,
-}
-
 pub(super) struct Bug {
     pub(super) set: Set,
     pub(super) protocol: Protocol,
@@ -107,19 +98,18 @@ impl Bug {
     }
 
     /// Empties `folder`, and builds the server in it. Returns the arguments that name its story.
-    pub(super) fn prepare(&self, folder: &Path, faults: Faults) -> Result<Vec<String>, String> {
+    pub(super) fn prepare(&self, folder: &Path) -> Result<Vec<String>, String> {
         let failed = |error: io::Error| format!("{}: {error}", self.name());
         _ = fs::remove_dir_all(folder);
         fs::create_dir_all(folder).map_err(failed)?;
         let Some(server) = self.server() else {
             let story = format!("{:?}/{}", self.protocol, if self.members == 3 { "three" } else { "five" });
-            let story = story + ["", "_default"][faults as usize];
             let bug = (self.set != Set::Controls).then(|| format!("--bug={}", self.id));
             return Ok([story.to_lowercase()].into_iter().chain(bug).collect());
         };
         let mut compiler = Command::new("cc");
         compiler.args(["-O1", "-w", "-static", "-pthread", "-o", server.program]).current_dir(folder);
-        compiler.args(self.write(&server, folder, faults).map_err(failed)?);
+        compiler.args(self.write(&server, folder).map_err(failed)?);
         match compiler.status().map_err(failed)?.success() {
             true => Ok(vec!["story.toml".to_owned()]),
             false => Err(format!("{}: the server does not compile", self.name())),
@@ -127,16 +117,11 @@ impl Bug {
     }
 
     /// Writes the story and the sources with this bug. Returns the files to compile.
-    fn write(&self, server: &Server, folder: &Path, faults: Faults) -> io::Result<Vec<PathBuf>> {
+    fn write(&self, server: &Server, folder: &Path) -> io::Result<Vec<PathBuf>> {
         let planted = if self.mutation.is_some() { "none" } else { &self.id };
-        let mut story = fs::read_to_string(server.folder.join("story.toml"))?
+        let story = fs::read_to_string(server.folder.join("story.toml"))?
             .replace("BUG = \"none\"", &format!("BUG = \"{planted}\""))
-            .replace("count = 3", &format!("count = {}", self.members))
-            .replace("max-down = 3", &format!("max-down = {}", self.members));
-        if let Some((before, rest)) = story.split_once("kinds = [").filter(|_| faults != Faults::Listed) {
-            let after = rest.split_once(']').map_or(rest, |(_, after)| after);
-            story = [before, after].concat().replace("max-down =", "# max-down =");
-        }
+            .replace("count = 3", &format!("count = {}", self.members));
         fs::write(folder.join("story.toml"), story)?;
         let mut files = Vec::new();
         for source in fs::read_dir(server.folder.join("src"))? {
@@ -168,7 +153,7 @@ mod tests {
         let mutants = Vec::from_iter(bugs.iter().filter(|bug| bug.mutation.is_some()));
         assert!(mutants.len() > 20);
         for bug in mutants {
-            bug.write(&bug.server().unwrap(), folder.path(), Faults::Listed).unwrap();
+            bug.write(&bug.server().unwrap(), folder.path()).unwrap();
         }
     }
 }

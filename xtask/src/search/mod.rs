@@ -14,7 +14,7 @@ use std::process::Command;
 
 use serde::Deserialize;
 
-use self::bug::{Bug, Faults, Set};
+use self::bug::{Bug, Set};
 use self::statistics::{Estimate, Pair, Sample};
 use self::table::Group;
 use crate::bench::target_directory;
@@ -47,14 +47,11 @@ pub(crate) struct Search {
     /// CPU seconds for each bug and configuration. Native nodes get a fifth of that
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
     cpu: u32,
-    /// Use the default kinds of faults and `max-down`, instead of all that the servers tolerate
-    #[arg(long)]
-    default_faults: bool,
     /// A text from which the seeds are derived
     #[arg(long, value_name = "TEXT", default_value = "search")]
     from: String,
     /// Instead of comparing, measure the default mix on all sets, and write the table of docs/evaluation/known-bugs.md
-    #[arg(long, conflicts_with_all = ["prefixes", "set", "baseline", "baseline_program", "candidate", "default_faults"])]
+    #[arg(long, conflicts_with_all = ["prefixes", "set", "baseline", "baseline_program", "candidate"])]
     write: bool,
 }
 
@@ -62,7 +59,6 @@ struct Configuration<'a> {
     name: &'static str,
     program: PathBuf,
     strategy: Option<&'a str>,
-    faults: Faults,
 }
 
 /// The parts of `fuzz --json` that the comparison needs.
@@ -162,31 +158,24 @@ impl Search {
             |path: &PathBuf| fs::canonicalize(path).map_err(|error| format!("{}: {error}", path.display()));
         let program = &self.program.clone().map_or_else(program::search, Ok)?;
         let plain = self.baseline_program.is_none().then_some(PLAIN_MIX);
-        let faults = if self.default_faults { Faults::Default } else { Faults::Listed };
         Ok([
             Configuration {
                 name: "baseline",
                 program: find(self.baseline_program.as_ref().unwrap_or(program))?,
                 strategy: self.baseline.as_deref().or(plain),
-                faults,
             },
-            Configuration {
-                name: "candidate",
-                program: find(program)?,
-                strategy: self.candidate.as_deref(),
-                faults,
-            },
+            Configuration { name: "candidate", program: find(program)?, strategy: self.candidate.as_deref() },
         ])
     }
 
     /// Runs one campaign. Its result and its findings stay in its folder.
     fn measure(
         &self,
-        Configuration { name, program, strategy, faults }: &Configuration<'_>,
+        Configuration { name, program, strategy }: &Configuration<'_>,
         bug: &Bug,
     ) -> Result<Sample, String> {
         let folder = &folder(bug).join(name);
-        let story = bug.prepare(folder, *faults)?;
+        let story = bug.prepare(folder)?;
         let millis = u64::from(self.cpu) * if bug.is_native() { 200 } else { 1000 };
         let result = format!("{name}.json");
         let mut fuzz = Command::new(program);

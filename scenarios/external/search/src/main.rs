@@ -11,7 +11,7 @@ use stormglass_base::objects::Change;
 use stormglass_base::retry::Retry;
 use stormglass_chain as chain;
 use stormglass_harness::cluster::{KvOp, Workload};
-use stormglass_harness::{Stage, Story, Weather};
+use stormglass_harness::{Stage, Story};
 use stormglass_kvraft::client::{self, Clerk};
 use stormglass_kvraft::message::ReadPath;
 use stormglass_paxos as paxos;
@@ -23,16 +23,12 @@ const CLAIM: &str = "The store passes the cluster test";
 
 fn main() -> ExitCode {
     let of_paxos = [
-        Story::new("paxos/three", CLAIM, |stage| on_paxos(stage, 3, harsh(3))),
-        Story::new("paxos/three_default", CLAIM, |stage| on_paxos(stage, 3, Weather::default())),
-        Story::new("paxos/five", CLAIM, |stage| on_paxos(stage, 5, harsh(5))),
-        Story::new("paxos/five_default", CLAIM, |stage| on_paxos(stage, 5, Weather::default())),
+        Story::new("paxos/three", CLAIM, |stage| on_paxos(stage, 3)),
+        Story::new("paxos/five", CLAIM, |stage| on_paxos(stage, 5)),
     ];
     let of_chain = [
-        Story::new("chain/three", CLAIM, |stage| on_chain(stage, 3, harsh(3))),
-        Story::new("chain/three_default", CLAIM, |stage| on_chain(stage, 3, Weather::default())),
-        Story::new("chain/five", CLAIM, |stage| on_chain(stage, 5, harsh(5))),
-        Story::new("chain/five_default", CLAIM, |stage| on_chain(stage, 5, Weather::default())),
+        Story::new("chain/three", CLAIM, |stage| on_chain(stage, 3)),
+        Story::new("chain/five", CLAIM, |stage| on_chain(stage, 5)),
     ];
     let stories = [of_paxos.map(with_bugs::<paxos::bugs::Bug>), of_chain.map(with_bugs::<chain::bugs::Bug>)];
     stormglass_frontends::cli([stories.concat(), file_store::stories().into()].concat())
@@ -46,18 +42,14 @@ fn planted<B: Known>(stage: &Stage) -> Bugs<B> {
     B::ALL.iter().copied().filter(|bug| Some(bug.name()) == stage.bug()).collect()
 }
 
-fn harsh(count: usize) -> Weather {
-    Weather::default().pauses().crash_points().max_down(count)
-}
-
 /// Returns the addresses of all servers, beginning with the number `first`.
 fn addresses(first: u64, count: u64) -> Vec<String> {
     (0..count).map(|offset| format!("s{}:7000", (first - 1 + offset) % count + 1)).collect()
 }
 
-async fn on_paxos(stage: Stage, count: u64, weather: Weather) {
+async fn on_paxos(stage: Stage, count: u64) {
     let bugs = planted(&stage);
-    let cluster = stage.cluster().weather(weather).nodes("s", count, move |id| {
+    let cluster = stage.cluster().nodes("s", count, move |id| {
         let mut config = paxos::server::Config::new(id, BTreeMap::from_iter((1..).zip(addresses(1, count))));
         (config.protocol.bugs, config.compact_after) = (bugs, COMPACT_AFTER);
         stormglass_kvpaxos::run(config, Default::default())
@@ -73,7 +65,7 @@ async fn on_paxos(stage: Stage, count: u64, weather: Weather) {
     cluster.run_with(Workload::kv(), connect, call).await;
 }
 
-async fn on_chain(stage: Stage, count: u64, weather: Weather) {
+async fn on_chain(stage: Stage, count: u64) {
     let (bugs, is_apportioned) = (planted(&stage), stage.world().stream("plan").below(2) == 0);
     let server = move |id| {
         chain::server::run(chain::server::Config {
@@ -96,6 +88,6 @@ async fn on_chain(stage: Stage, count: u64, weather: Weather) {
         KvOp::Get { key } => Ok(client.get(&key).await?),
         KvOp::Put { key, value } => Ok(client.update(&key, Change::Put(value)).await.map(|()| None)?),
     };
-    let cluster = stage.cluster().weather(weather).nodes("s", count, server).nodes("master", 1, master);
+    let cluster = stage.cluster().nodes("s", count, server).nodes("master", 1, master);
     cluster.run_with(Workload::kv(), connect, call).await;
 }

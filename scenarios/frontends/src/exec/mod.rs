@@ -97,6 +97,9 @@ pub(crate) struct Exec {
     /// End the run when the program uses an unsupported Linux feature, instead of returning an error
     #[arg(long, help_heading = MACHINE, hide_short_help = true)]
     strict: bool,
+    /// Accept the exceptions of threads, failed tests and crashed programs whose message or name contains TEXT
+    #[arg(long, value_name = "TEXT", help_heading = MACHINE, hide_short_help = true)]
+    expected_error: Vec<String>,
     /// Write every event of the run to FILE, as JSON lines
     #[arg(long, value_name = "FILE", requires = "seed", value_parser = output_file(FileKind::Trace), help_heading = OUTPUT, hide_short_help = true)]
     trace: Option<PathBuf>,
@@ -218,6 +221,7 @@ impl Exec {
             memory: self.workers.limits().memory,
             user: self.user,
             is_strict: self.strict,
+            expected_errors: self.expected_error.clone(),
             date: self.date.as_deref().map(date).transpose()?,
             day: None,
             deadline: self.deadline.unwrap_or(DEADLINE),
@@ -288,6 +292,7 @@ impl Exec {
         words.extend(self.date.as_ref().map(|date| format!("--date={}", shell_word(date))));
         words.extend(self.user.map(|user| format!("--user={user}")));
         words.extend(self.strict.then(|| "--strict".to_owned()));
+        words.extend(self.expected_error.iter().map(|text| format!("--expected-error={}", shell_word(text))));
         let memory = self.workers.limits().memory;
         words.extend((memory != Limits::default().memory).then(|| format!("--memory={memory}")));
         words.extend(self.max_stall.map(|time| format!("--max-stall={}s", time.as_secs_f64())));

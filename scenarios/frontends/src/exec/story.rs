@@ -54,6 +54,8 @@ pub(crate) struct Command {
     pub(super) memory: u64,
     pub(super) user: Option<u32>,
     pub(super) is_strict: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) expected_errors: Vec<String>,
     /// The wall clock at its start; by default a time of `day` that depends on the seed.
     pub(super) date: Option<Duration>,
     /// The midnight of a day on which its certificates are valid; by default the first of 2020.
@@ -147,7 +149,8 @@ impl Command {
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
         let (world, watch) = (stage.world(), Rc::<Watch>::default());
         let ended = Rc::<RefCell<Option<ProcessEnd>>>::default();
-        let log = ProcessLog::new(&stage, Process::new(NAME, NAME, ProcessKind::Command, Expectation::Job));
+        let process = Process::new(NAME, NAME, ProcessKind::Command, Expectation::Job);
+        let log = ProcessLog::new(&stage, process.expecting(&self.expected_errors));
         let slot = ended.clone();
         let program =
             output::on_end(watch.listen(self.program(), world), &log, move |end| _ = slot.replace(Some(end)));

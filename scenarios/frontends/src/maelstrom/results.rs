@@ -172,13 +172,13 @@ fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<Strin
     let answered =
         journal.history.recorder.operations.iter().filter(|read| read.is_final && is_answered(read)).count();
     let witness = format!("{unanswered} of {} final reads did not succeed", answered + unanswered);
-    if unanswered > 0 && settings.strict {
+    if unanswered > 0 && settings.strict && !settings.allowed().contains(&Kind::Unanswered) {
         return Some(Failure::new(
             Verdict::Liveness,
             Violation::new("claim", "every final read succeeds", witness),
         ));
     }
-    tolerated.extend((unanswered > 0).then(|| format!("{witness}{STRICT}")));
+    tolerated.extend((unanswered > 0 && settings.allowed().contains(&Kind::Unanswered)).then_some(witness));
     None
 }
 

@@ -58,7 +58,7 @@ pub(super) struct Test {
 async fn run(stage: Stage, store: Store) {
     let (world, settings) = (stage.world(), Rc::new(store.test.settings.clone()));
     let messages = (stage.seed().0 == store.test.seed && !stage.context().is_rehearsal()).then(String::new);
-    stage.context().begin_rehearsal(settings.strict);
+    stage.context().begin_rehearsal(true);
     let availability = Rc::new(Availability::new(recovery::strictness(&settings).policy()).into());
     let journal = Rc::new(RefCell::new(Journal { messages, availability, ..Journal::default() }));
     let network = Network::new(world, journal.clone());

@@ -30,9 +30,12 @@ const PARSE_ERRORS: [&str; 13] = [
     "stol",
 ];
 
-/// The words by which an abort shows that the connection has failed.
-const NETWORK_ERRORS: [&str; 7] =
-    ["onnect", "timed out", "TimedOut", "WouldBlock", "Broken pipe", "UnexpectedEof", "unreachable"];
+/// The exceptions that an adapter raises by hand. Those of a client library are errors of its server.
+const GENERIC_EXCEPTIONS: &str = "ArgumentError Error Exception IllegalArgumentException IllegalStateException RuntimeError RuntimeException";
+
+/// The words by which an error shows that a server or a disk was unavailable.
+const OUTAGE_WORDS: &str = "broken, close, conn, deadline, eio, elapsed, enospc, eof, epipe, errno, hang up, input/output, \
+    leader, no space, os error, os {, refused, reset, route, socket, timed, timeout, unavailable, unreachable, wouldblock";
 
 const ABORTS: [Exit; 2] = [Exit::Signal(6), Exit::Code(128 + 6)];
 
@@ -41,8 +44,11 @@ pub(crate) fn adapter_death(exit: Exit, symptoms: &Symptoms) -> Option<ErrorOrig
     let origin = &symptoms.origin;
     let message = origin.message.as_deref().unwrap_or_default();
     let is_parse_error = is_listed(origin.class(), PARSE_EXCEPTIONS) || contains_any(message, &PARSE_ERRORS);
-    let is_abort = ABORTS.contains(&exit) && !contains_any(message, &NETWORK_ERRORS);
-    let is_death = symptoms.is_bug || origin.is_assertion() || is_parse_error || is_abort;
+    let is_own =
+        ABORTS.contains(&exit) || symptoms.is_defect || is_listed(origin.class(), GENERIC_EXCEPTIONS);
+    let lower = message.to_lowercase();
+    let is_outage = OUTAGE_WORDS.split(", ").any(|word| lower.contains(word));
+    let is_death = symptoms.is_bug || origin.is_assertion() || is_parse_error || is_own && !is_outage;
     is_death.then(|| ErrorOrigin::of(if message.is_empty() { "SIGABRT" } else { message }))
 }
 
@@ -66,6 +72,8 @@ mod tests {
             python("ValueError: invalid literal for int() with base 10: 'x7'"),
             python("json.decoder.JSONDecodeError: Extra data: line 1 column 2 (char 1)"),
             python("AssertionError"),
+            python("RuntimeError: unexpected reply"),
+            rust("bad reply"),
             python("KeyError: 'value'"),
             rust("called `Result::unwrap()` on an `Err` value: ParseIntError { kind: InvalidDigit }"),
             rust("assertion `left == right` failed"),
@@ -77,6 +85,9 @@ mod tests {
         for stderr in [
             python("ConnectionRefusedError: [Errno 111] Connection refused"),
             python("TimeoutError: timed out"),
+            python("RuntimeError: the server has closed the connection"),
+            python("redis.exceptions.ReadOnlyError: You can't write against a read only replica."),
+            rust("called `Result::unwrap()` on an `Err` value: Kind(HostUnreachable)"),
             rust("called `Result::unwrap()` on an `Err` value: Os { code: 104, kind: ConnectionReset }"),
             String::new(),
         ] {

@@ -41,7 +41,11 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
             origin.frames = reader.borrow().stack(child.exit).frames;
         }
         let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
-        let is_bug = is_bug && !origin.message.as_ref().is_some_and(|error| log.expects(error));
-        log.child_ended(ChildExit { name, exit: child.exit, origin, is_defect, is_bug });
+        let is_expected = origin.message.as_ref().is_some_and(|error| log.expects(error));
+        let [is_defect, is_bug] = [is_defect, is_bug].map(|it| it && !is_expected);
+        let parent = child.parent.as_deref().and_then(|path| path.rsplit('/').next());
+        let is_of_shell =
+            parent.is_some_and(|name| super::text::is_listed(name, "ash bash busybox dash sh zsh"));
+        log.child_ended(ChildExit { name, exit: child.exit, origin, is_defect, is_bug, is_of_shell });
     })
 }

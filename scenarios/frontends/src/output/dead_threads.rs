@@ -47,8 +47,8 @@ pub(super) fn report(program: Program, log: &ProcessLog) -> Program {
         move |exit| {
             let (threads, log) = &of_exit;
             match exit {
-                // The result describes such an exit by the same exception.
-                Exit::Code(1..=128) => threads.borrow_mut().open = None,
+                // The result describes such an exit by the same exception, unless the disk excuses it.
+                Exit::Code(1..=128) if !log.has_disk_fault() => threads.borrow_mut().open = None,
                 _ => threads.borrow_mut().close(log),
             }
         },

@@ -110,10 +110,12 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(Proce
             last_words.borrow().explain(&mut symptoms, world.now());
         }
         last_words.take();
-        symptoms.is_bug &= !symptoms.origin.message.as_ref().is_some_and(|error| of_exit.expects(error));
+        if symptoms.origin.message.as_ref().is_some_and(|error| of_exit.expects(error)) {
+            (symptoms.is_bug, symptoms.is_defect) = (false, false);
+        }
         if exit.is_success()
-            && !symptoms.tests.is_empty()
             && symptoms.tests.iter().all(|test| of_exit.expects(test))
+            && (!symptoms.tests.is_empty() || of_exit.expects("a test"))
         {
             symptoms.forget_tests();
         }

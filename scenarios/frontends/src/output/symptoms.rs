@@ -112,7 +112,7 @@ impl SymptomReader {
         let assertions = self.test_names.assertions();
         let has_aborted = exit == Exit::Signal(SIGABRT) || exit == Exit::Code(128 + SIGABRT);
         let is_bug = self.is_deliberate(exit) && origin.is_bug() || self.has_memory_error && has_aborted;
-        Symptoms {
+        let mut symptoms = Symptoms {
             is_defect: is_bug
                 || self.is_deliberate(exit) && (origin.is_assertion() || self.errors.is_panic()),
             is_bug,
@@ -122,7 +122,14 @@ impl SymptomReader {
             further_origins: self.reasons(exit).skip(1).collect(),
             report: self.runners.finish(&tests, &assertions),
             tests,
+        };
+        // Without an exit code that confirms a failure, the output alone must be clear.
+        match (exit.is_success(), self.test_names.has_clear_failure()) {
+            (true, true) => symptoms.report.has_unnamed |= symptoms.tests.is_empty(),
+            (true, false) => symptoms.forget_tests(),
+            (false, _) => {}
         }
+        symptoms
     }
 
     /// Returns the latest exception, fatal message or error line, even if the program has survived it.

@@ -109,6 +109,7 @@ fn a_server_that_handles_its_stop_signal_must_stop() {
     let Some(ran) = run(&toml, &server(200)) else { return };
     ran.code(2).stdout("db handles its stop signal, but still ran").stdout("`stop-timeout`");
     run(&toml, &server(30)).unwrap().code(0);
+    run(&toml, &server(200).replace("'sleep", "'trap \"\" TERM; sleep")).unwrap().code(2);
     run(&toml.replace("ready =", "stop-timeout = '5m'\nready ="), &server(200)).unwrap().code(0);
 }
 
@@ -118,7 +119,11 @@ fn a_failed_test_is_not_hidden_by_its_exit_code() {
         Some(call(folder.path(), "exec --from 1 --seeds 1 --shrink-time 0 -- sh c.sh"))
     };
     let Some(ran) = exec("--- FAIL: TestA (0.00s)\\nFAIL\\n") else { return };
-    ran.code(1).stdout("TestA");
+    ran.code(1).stdout("--expected-error TestA");
+    exec("The following tests FAILED:\\n").unwrap().code(1).stdout("a test failed");
+    exec("FAILED attempt 1, retrying\\n").unwrap().code(0);
+    let folder = story("", "echo '--- FAIL: TestA (0.00s)'").unwrap();
+    call(folder.path(), "exec --seed 1 --expected-error TestA -- sh c.sh").code(0);
     exec("--- FAIL: TestA (0.00s)\\nFAIL\\nPASS\\n").unwrap().code(3).stdout("may be that of other tests");
 }
 

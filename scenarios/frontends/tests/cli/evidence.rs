@@ -58,7 +58,11 @@ fn a_crash_below_a_supervisor_fails_and_other_ends_are_listed() {
     let two = "echo up; sh -c 'echo panic: one; exit 2'; sh -c 'echo two >&2; exit 4'; sleep 999";
     run(NODE, two).unwrap().code(0).stdout("exit code 2: panic: one").stdout("exit code 4: two");
     let test = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']";
-    run(test, "sh -c 'kill -SEGV $$'; true").unwrap().code(0).stdout("sh` of c ended with signal 11");
+    let piped = "sh -c 'kill -SEGV $$' | cat";
+    run(test, piped).unwrap().code(1).stdout("sh` of c ended with signal 11").stdout("`expected-errors = [");
+    run(&format!("{test}\nexpected-errors = ['sh']"), piped).unwrap().code(0);
+    let on_purpose = "echo | xargs sh -c 'kill -SEGV $$'; true";
+    run(test, on_purpose).unwrap().code(0).stdout("sh` of c ended with signal 11");
     let wrapped = run(NODE, "sh -c 'kill -SEGV $$'; exit $?").unwrap().code(1).stdout("exit code 139");
     assert!(!wrapped.out.contains("also:"), "{}", wrapped.out);
 }

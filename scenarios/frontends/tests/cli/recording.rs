@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::Test;
-use crate::shell::{AS_COMMAND, call, command, finish};
+use crate::shell::{AS_COMMAND, RemarkKind, call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("recording::keys_are_fresh", || with_python(keys_are_fresh)),
@@ -138,6 +138,7 @@ fn targets_are_explicit() {
     call(edited("'db', ", "'store', ").path(), RECORD).code(64).stderr("names no node");
     call(edited("rate = 100", "on = 'db'").path(), RECORD).code(64).stderr("runs adapters on the host");
 
+    call(folder.path(), &format!("{RECORD} --node other=spare")).remark(RemarkKind::AddressUnused);
     let folder = edited("'none'", "'none', 'db://db:db@db:1,other:2/db', '--db', 'db={address of other}'");
     call(folder.path(), &format!("{RECORD} --node other=[::1]:9"))
         .code(0)

@@ -117,7 +117,7 @@ fn a_state_may_change_late() {
 
 fn an_operation_may_use_something_up() {
     let toml = STORY.replace("list = 20", "lease = 40").replace("'5s'", "'15s'") + "strict = true";
-    execute(&toml, FUZZ).map(|ran| ran.code(0).stdout("none left"));
+    execute(&toml, FUZZ).map(|ran| ran.remark(RemarkKind::FailsWithoutFaultsToo).stdout("none left"));
 }
 
 fn a_test_that_cannot_work_stops_early() {

@@ -73,7 +73,7 @@ pub struct Remote;
 ///
 /// ```
 /// use stormglass_harness::cluster::{KvOp, OpError, Workload};
-/// use stormglass_harness::{Stage, Weather};
+/// use stormglass_harness::Stage;
 /// # async fn serve(number: u64) {}
 /// # async fn get(server: u64, key: &str) -> std::io::Result<Option<String>> { Ok(None) }
 /// # async fn put(server: u64, key: &str, value: &str) -> std::io::Result<()> { Ok(()) }
@@ -87,7 +87,7 @@ pub struct Remote;
 ///
 /// // In a test, this function has the attribute `#[stormglass::story(workers = 2)]`.
 /// async fn clients_see_one_copy(stage: Stage) {
-///     let cluster = stage.cluster().processes("n", 3, serve).weather(Weather::default().max_down(3));
+///     let cluster = stage.cluster().processes("n", 3, serve);
 ///     cluster.run(Workload::kv(), client).await;
 /// }
 /// ```
@@ -165,11 +165,7 @@ impl Stage {
             progress: None,
             leader_line: None,
             invariants: Vec::new(),
-            strictness: Strictness {
-                is_strict: true,
-                partial_outages: PartialOutages::Auto,
-                // Only a test that is not strict gets advice.
-            },
+            strictness: Strictness { is_strict: true, partial_outages: PartialOutages::Auto },
             has_static_state: false,
             pending_call: Rc::new(|| None),
             idle: Vec::new(),

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use stormglass_sim::activity::{FirstCopy, WriteLog};
 
-use super::dispute::{is_recognisable, patterns};
 use super::entry::IndexedOp;
 use super::index::{HistoryIndex, IndexedWrite};
+use super::patterns::{is_recognisable, patterns};
 use crate::outcome::WriteFate;
 
 /// The disks of a cluster, for each group of replicas. By default there are none, and every fate is unknown.

@@ -9,14 +9,17 @@ const PROGRAMMING_ERRORS: &str = "AttributeError ImportError IndexError KeyError
     ModuleNotFoundError NameError RecursionError TypeError UnboundLocalError ZeroDivisionError \
     RangeError ReferenceError ArithmeticException ArrayIndexOutOfBoundsException ClassCastException \
     ConcurrentModificationException IndexOutOfBoundsException NullPointerException StackOverflowError \
-    StringIndexOutOfBoundsException";
+    StringIndexOutOfBoundsException NoSuchElementException NoMethodError StopIteration";
+
+/// The exceptions of C++ that do the same.
+const LOGIC_ERRORS: &str = "bad_any_cast bad_function_call bad_optional_access bad_variant_access length_error logic_error out_of_range";
 
 /// JavaScript's `fetch` reports network errors with this type.
 const FETCH_ERRORS: [&str; 2] = ["TypeError: fetch failed", "TypeError: terminated"];
 
 /// The beginnings of the lines with which glibc and the runtime of C++ abort a program that has damaged its memory, or
 /// has misused a container.
-const MEMORY_ERRORS: [&str; 15] = [
+const MEMORY_ERRORS: [&str; 13] = [
     "free(): ",
     "malloc(): ",
     "realloc(): ",
@@ -30,13 +33,14 @@ const MEMORY_ERRORS: [&str; 15] = [
     "*** stack smashing detected",
     "*** buffer overflow detected",
     "pure virtual method called",
-    "terminate called after throwing an instance of 'std::out_of_range'",
-    "terminate called after throwing an instance of 'std::bad_optional_access'",
 ];
 
 /// Returns whether a line announces an abort for damaged or misused memory.
 pub fn is_memory_error(line: &str) -> bool {
-    MEMORY_ERRORS.iter().any(|start| line.trim_start().starts_with(start))
+    let line = line.trim();
+    let thrown = line.strip_prefix("terminate called after throwing an instance of 'std::");
+    MEMORY_ERRORS.iter().any(|start| line.starts_with(start))
+        || thrown.is_some_and(|class| LOGIC_ERRORS.split(' ').any(|name| class.starts_with(name)))
 }
 
 impl ErrorOrigin {
@@ -50,6 +54,7 @@ impl ErrorOrigin {
     pub fn is_bug(&self) -> bool {
         let message = self.message.as_deref().unwrap_or_default();
         PROGRAMMING_ERRORS.split(' ').any(|name| name == self.class()) && !FETCH_ERRORS.contains(&message)
+            || message.ends_with(" during iteration")
             || is_programming_panic(message)
             || is_memory_error(message)
     }
@@ -79,6 +84,9 @@ mod tests {
             "java.lang.NullPointerException",
             "runtime error: index out of range",
             "attempt to subtract with overflow",
+            "internal error: entered unreachable code",
+            "RuntimeError: dictionary changed size during iteration",
+            "terminate called after throwing an instance of 'std::bad_function_call'",
             "free(): double free detected in tcache 2",
         ] {
             assert!(ErrorOrigin::of(message).is_bug(), "{message}");

@@ -71,7 +71,7 @@ remarks! {
     DeadThread { role, cause } = "{role}: an uncaught exception ended {cause}";
     /// A suite that runs a failed test again.
     RetriedTest { process, test } = "{process} reported that {test} failed, and later that it passed";
-    /// A task in a Rust story that does background work for ever.
+    /// A task in a Rust story that does background work indefinitely.
     StillRunning { node } = "{node} was still running at the end, so its last assertions may not have run; `World::wait` \
         waits for it, and `stage.runs_indefinitely` declares that it never finishes";
     /// A standby that listens only while it leads.

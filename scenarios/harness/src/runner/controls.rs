@@ -30,6 +30,8 @@ pub(super) struct Rehearsed {
     failures: BTreeSet<String>,
     is_complete: bool,
     is_cut_short: bool,
+    /// Whether a server has died of what can only be a bug.
+    has_crashed: bool,
 }
 
 impl Rehearsed {
@@ -39,6 +41,11 @@ impl Rehearsed {
             failures: run.failures.iter().map(|failure| failure.identity.key()).collect(),
             is_complete: run.is_complete(),
             is_cut_short: run.is_cut_short() || run.digest.is_none(),
+            has_crashed: run.failures.iter().any(|failure| match &failure.identity {
+                FailureSignature::Signal { .. } | FailureSignature::Sanitizer { .. } => true,
+                FailureSignature::Exit { origin, .. } => origin.is_bug(),
+                _ => false,
+            }),
         }
     }
 }
@@ -86,7 +93,10 @@ impl<H: Host> Runner<H> {
             && start::may_draw(request, Condition::AllDown)
         {
             let plan = RehearsalPlan { crashes_all: true, ..Default::default() };
-            controls.survives_outage = Some(self.rehearse(shared(&controls.settings, plan)).controls.passes);
+            let outage = self.rehearse(shared(&controls.settings, plan));
+            // A store that lives in memory may lose its data. A crash is no such sign, and the seeds must find it.
+            controls.survives_outage =
+                Some(if outage.has_crashed { Answer::Yes } else { outage.controls.passes });
         }
         request.controls = Some(controls);
     }

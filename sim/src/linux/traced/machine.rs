@@ -56,6 +56,8 @@ pub(super) struct Machine {
     spaces: RefCell<Vec<Weak<Space>>>,
     /// The process with which the node goes down.
     first: Rc<Process>,
+    /// Whether that process had a handler when it got its stop signal.
+    has_handled_stop: std::cell::Cell<bool>,
     streams: Streams,
     pub(super) new_session: NewSession,
     pub(super) jobs: RefCell<Vec<Rc<Job>>>,
@@ -105,6 +107,7 @@ impl Future for Main {
         });
         if std::mem::replace(&mut self.terminations, terminations) < terminations {
             let number = machine.stop_signal();
+            machine.has_handled_stop.update(|has| has || !machine.first.discards(number));
             machine.first.send(Signal { number, code: libc::SI_USER, sender: 1, value: 0 }, None);
         }
         machine.streams.feed(cx.waker());
@@ -118,7 +121,9 @@ impl Future for Main {
 
 impl Machine {
     pub(super) fn discards_stop_signal(&self) -> bool {
-        self.first.discards(self.stop_signal())
+        // Many handlers begin by ignoring further signals. That of Node raises the signal again, which pid 1 discards.
+        let is_stopping = self.has_handled_stop.get() && self.first.has_chosen_to_ignore(self.stop_signal());
+        self.first.discards(self.stop_signal()) && !is_stopping
     }
 
     fn stop_signal(&self) -> i32 {
@@ -189,6 +194,7 @@ impl Machine {
             exited: RefCell::default(),
             naps: Naps::default(),
             absent: RefCell::default(),
+            has_handled_stop: false.into(),
             spaces: RefCell::default(),
             first: first.clone(),
             new_session: Box::new(Kernel::sessions_like(&first)),

@@ -90,9 +90,9 @@ impl Streams {
     }
 
     /// Tells the test that a descendant of the program with these streams has failed.
-    pub(super) fn report_child(&self, child: &Process, exit: Exit) {
+    pub(super) fn report_child(&self, child: &Process, parent: Option<String>, exit: Exit) {
         let has_printed_last = self.last_writer.get() == Some(child.pid);
-        let end = ChildEnd { name: child.name(), exit, has_printed_last };
+        let end = ChildEnd { name: child.name(), parent, exit, has_printed_last };
         guard::inside(|| self.handle.program.on_child_end.iter().for_each(|observer| observer(&end)));
     }
 

@@ -29,6 +29,7 @@ pub enum Stream {
 #[doc(hidden)]
 pub struct ChildEnd {
     pub name: String,
+    pub parent: Option<String>,
     pub exit: Exit,
     /// Whether the program's latest output came from this process.
     pub has_printed_last: bool,

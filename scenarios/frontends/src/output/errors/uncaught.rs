@@ -13,6 +13,10 @@ const MAX_UNRELATED: u32 = 4;
 const GENERIC_NAMES: [&str; 6] =
     ["", "Thread", "pool-thread", "unnamed", "tokio-runtime-worker", "tokio-rt-worker"];
 
+/// The lines with which Python's `socketserver` and `_thread` begin a traceback.
+const PYTHON_HEADINGS: [&str; 2] =
+    ["Exception occurred during processing of request", "Exception ignored in thread"];
+
 /// Returns whether Python may print this line in a traceback. Other threads can log in between.
 fn fits_traceback(line: &str) -> bool {
     let class = line.split(": ").next().unwrap_or_default();
@@ -53,6 +57,8 @@ impl Uncaught {
         } else if line.starts_with("#<Thread:") && line.contains("> terminated with exception") {
             // The error is in the next line.
             plain = Some(String::new());
+            Some("Thread")
+        } else if starts_with_any(line, &PYTHON_HEADINGS) {
             Some("Thread")
         } else if line.ends_with("Task exception was never retrieved") {
             None

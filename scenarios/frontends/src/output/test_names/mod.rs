@@ -30,6 +30,10 @@ impl TestNames {
         self.retries.later_pass()
     }
 
+    pub(super) fn has_clear_failure(&self) -> bool {
+        self.retries.has_clear_failure
+    }
+
     pub(super) fn names(&self) -> &[String] {
         &self.tests.names
     }

@@ -18,17 +18,22 @@ pub(super) struct Retries {
     has_named_pass: bool,
     /// Whether the latest summary has failures, if there was one since the latest failed test.
     has_failing_summary: Option<bool>,
+    /// Whether a line has reported a failure that cannot be from a log, as `FAILED attempt 1, retrying` can.
+    pub(super) has_clear_failure: bool,
 }
 
 impl Retries {
     pub(super) fn read(&mut self, line: &str) {
         let line = line.trim_end();
         if let Some(name) = name_in(line) {
+            let is_sentence = name.contains(' ') && !name.contains("::") && !name.ends_with(')');
+            self.has_clear_failure |= !is_sentence || !line.starts_with("FAIL");
             self.has_failing_summary = None;
             if self.failing.len() < MAX_TESTS && self.failing.iter().all(|other| other != name) {
                 self.failing.push(name.to_owned());
             }
         } else if let Some(has_failures) = summary_has_failures(line) {
+            self.has_clear_failure |= has_failures;
             self.has_failing_summary = Some(has_failures);
         } else if !self.failing.is_empty() && line.split_whitespace().any(|word| PASS_MARKS.contains(&word)) {
             let before = self.failing.len();
@@ -52,7 +57,8 @@ impl Retries {
 /// Returns whether a summary has failures, or `None` for any other line. Go and unittest count none if all tests pass.
 fn summary_has_failures(line: &str) -> Option<bool> {
     match line {
-        "FAIL" => Some(true),
+        "FAIL" | "The following tests FAILED:" => Some(true),
+        _ if line.starts_with("100% tests passed, ") => Some(false),
         "OK" | "PASS" => Some(false),
         _ if line.starts_with("OK (") => Some(false),
         _ => summary::failures(line).map(|count| count > 0),

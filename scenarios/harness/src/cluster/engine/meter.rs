@@ -14,7 +14,7 @@ use crate::faults::state::Treatment;
 use crate::outcome::{ErrorSource, StallCause, excerpt};
 use crate::recovery::{Attempt, Availability, DataAccess, OpEnding, PartialOutages};
 
-/// A request that ends sooner without a reply was refused, for example by closing its connection.
+/// A request that ends sooner without a reply may have been refused, for example by closing its connection.
 const MIN_SILENCE: Duration = Duration::from_millis(400);
 
 /// The outcomes of a run's operations and requests.
@@ -159,11 +159,12 @@ impl OpMeter {
     fn note_treatment(&self, server: NodeId, request: &Attempt, has_replied: bool) {
         let (world, during) = (self.stage.world(), &request.during);
         // A client that retries takes long although the server closes each of its connections at once.
-        let closes_connections = || {
-            let drops = world.served(server).dropped_at;
-            let drops = &drops[drops.partition_point(|at| *at <= during.start)..];
-            drops.len() > 1 && drops[0] < during.start + MIN_SILENCE
+        let drops = || {
+            let mut drops = world.served(server).dropped_at;
+            drops.split_off(drops.partition_point(|at| *at <= during.start))
         };
+        let closes_connections =
+            || matches!(drops()[..], [first, _, ..] if first < during.start + MIN_SILENCE);
         let treatment = match has_replied {
             true if request.ending.is_answer() => Treatment::Answered,
             false if during.end - during.start >= MIN_SILENCE && !closes_connections() => {
@@ -176,6 +177,8 @@ impl OpMeter {
             {
                 return;
             }
+            // The adapter has a short timeout. Only the connections of executables are logged.
+            false if world.is_executable(server) && drops().is_empty() => Treatment::Silent(1),
             _ => Treatment::Refused,
         };
         self.stage.context().faults.operator().inspect(|operator| operator.note_treatment(server, treatment));

@@ -27,7 +27,7 @@ const WORKLOAD: Duration = Duration::from_secs(2);
 
 const DOWNTIME: Duration = Duration::from_millis(100);
 
-/// A server keeps its data on its disk if it syncs this often, and once for so many writes.
+/// A server keeps its data on its disk if it has this many syncs, and at least one for that many writes.
 const MIN_SYNCS: u64 = 5;
 const WRITES_PER_SYNC: u64 = 4;
 

@@ -1,7 +1,6 @@
 //! What a report needs to know about a violated history: the operations that contradict each other, and the value that
 //! they disagree about.
 
-mod patterns;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -12,11 +11,11 @@ use serde::{Deserialize, Serialize};
 use stormglass_checker::CollectByInsert;
 use stormglass_checker::workloads::Operation;
 
-pub(crate) use self::patterns::{is_recognisable, patterns};
 pub(crate) use self::value::{DisputedValue, ReadEvidence};
 pub use super::Contradiction;
 use super::entry::{IndexedOp, OpSpan};
 use super::index::HistoryIndex;
+pub(crate) use super::patterns::patterns;
 
 /// The operations and the value that explain a violation. Operations are given as indices into the history.
 ///

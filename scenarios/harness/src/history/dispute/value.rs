@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 use stormglass_checker::difference::{first_difference, list_around};
 
 use super::Contradiction;
-use super::patterns::is_recognisable;
 use crate::history::entry::{IndexedOp, ReadValue};
 use crate::history::index::{HistoryIndex, IndexedRead, IndexedWrite, KeyHistory};
+use crate::history::patterns::is_recognisable;
 use crate::support::cut;
 
 /// The maximum number of cited operations that are examined, counted from the last.

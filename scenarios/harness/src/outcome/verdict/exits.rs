@@ -144,11 +144,18 @@ pub(crate) fn hang_in_stop(name: &str, role: &str, waited: Duration, advice: &st
     Failure::new(Verdict::Liveness, violation).stuck(role, None)
 }
 
-/// Returns whether a child's end fails the run. Those of clients and tests may crash, since a test may expect that.
+/// Returns whether a child's end fails the run. A test program may crash its own children on purpose, but a shell only
+/// hides the crash of a test, as in `./test | tee log`.
 fn is_failure_of_child(process: &Process, record: &ChildRecord) -> bool {
     let is_crash = matches!(record.child.exit, Exit::Signal(signal) if CRASH_SIGNALS.contains(&signal));
     let is_of_test = matches!(process.subject, ProcessKind::Client | ProcessKind::Command);
-    is_crash && !is_excused(record.prior_fault, record.child.exit, record.child.is_bug) && !is_of_test
+    // A client may abort when its server is unavailable.
+    let has_aborted = record.child.exit == Exit::Signal(SIGABRT)
+        && (record.child.is_bug || process.subject == ProcessKind::Command);
+    let is_hidden =
+        (is_crash || has_aborted) && record.child.is_of_shell && !process.expects(&record.child.name);
+    (if is_of_test { is_hidden } else { is_crash })
+        && !is_excused(record.prior_fault, record.child.exit, record.child.is_bug)
         || is_defect_of_child(process, record)
 }
 
@@ -176,8 +183,9 @@ fn children(process: &Process) -> impl Iterator<Item = &ChildRecord> {
 pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Failure> {
     children(process).filter(|record| is_failure_of_child(process, record)).filter_map(|record| {
         let ChildExit { name, exit, origin, .. } = record.child.clone();
+        let advice = if process.is_of_node() { String::new() } else { process.how_to_expect(&name) };
         let witness = format!(
-            "the process `{name}` of {} ended with {exit}{}\nit crashed at {}, and the run continued",
+            "the process `{name}` of {} ended with {exit}{}\nit crashed at {}, and the run continued{advice}",
             process.title(&process.name),
             origin.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default(),
             span(record.at)

@@ -122,6 +122,8 @@ pub struct ChildExit {
     pub is_defect: bool,
     /// Whether it is a programming error or damaged memory.
     pub is_bug: bool,
+    /// Whether its parent is a shell.
+    pub is_of_shell: bool,
 }
 
 /// A [`ChildExit`], and the circumstances of its end.
@@ -174,7 +176,7 @@ pub struct Process {
     pub(crate) starts: Vec<Execution>,
     pub(super) is_optional: bool,
     /// The parts of the errors that are intended, or `None` if the test has no way to declare them.
-    expected_errors: Option<Vec<String>>,
+    pub(super) expected_errors: Option<Vec<String>>,
 }
 
 impl Process {
@@ -216,6 +218,9 @@ impl Process {
     pub(crate) fn how_to_expect(&self, error: &str) -> String {
         let table = if self.subject == ProcessKind::Client { "client" } else { "node" };
         match self.expected_errors {
+            Some(_) if self.subject == ProcessKind::Command => {
+                format!("\nif that is intended, add --expected-error {}", crate::support::shell_word(error))
+            }
             Some(_) => format!("\nif that is intended, give its [[{table}]] `expected-errors = [{error:?}]`"),
             None => String::new(),
         }

@@ -268,6 +268,7 @@ fn a_crashed_child_fails_unless_a_fault_explains_it() {
             origin: Default::default(),
             is_defect: false,
             is_bug: false,
+            is_of_shell: false,
         };
         let start = Execution {
             children: vec![ChildRecord { child, at: Duration::ZERO, prior_fault }],

@@ -45,6 +45,11 @@ impl Kernel {
         let process = self.programs.get(pid).filter(|it| it.signals.caught() >> (signal - 1) & 1 == 1);
         process.inspect(|process| process.send(Signal::of_kernel(signal), None)).is_some()
     }
+
+    /// Returns the name of the parent of a process, unless that has ended.
+    pub(crate) fn parent_name(&self, process: &Process) -> Option<String> {
+        self.programs.get(process.family.parent.get()).map(|parent| parent.name())
+    }
 }
 
 impl Process {

@@ -238,6 +238,10 @@ impl Process {
             && self.threads.borrow().iter().any(|it| it.signals.mask.get() & bit(signal) == 0)
     }
 
+    pub(crate) fn has_chosen_to_ignore(&self, signal: c_int) -> bool {
+        self.signals.action(signal).handler == libc::SIG_IGN as u64
+    }
+
     /// Returns whether a signal has no effect. Pid 1 gets only those that it handles.
     fn ignores(&self, signal: c_int) -> bool {
         self.signals.is_ignored(signal)

@@ -355,7 +355,12 @@ impl Node {
                 || self.run.stage.context().faults.is_repaired(self.id),
             is_programming_error: (!self.run.setup.application.is_empty()
                 || self.run.stage.context().faults.is_leaving(self.id) && !self.restarts_after(end.exit))
-                && end.symptoms.origin.is_programming_error(),
+                && end.symptoms.origin.is_programming_error()
+                && !self
+                    .member
+                    .expected_errors
+                    .iter()
+                    .any(|part| end.symptoms.origin.message.iter().any(|it| it.contains(part))),
             output: end.output + self.run.output.advice(),
             ..end
         }
