@@ -6,10 +6,10 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
+use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
+use der::{Decode, Tag, Tagged};
 use memchr::memmem::find_iter;
 use stormglass_sim::{Config, inputs};
-use x509_cert::Certificate;
-use x509_cert::der::{Decode, DecodePem};
 
 const BEGIN: &[u8] = b"-----BEGIN CERTIFICATE-----";
 const END: &[u8] = b"-----END CERTIFICATE-----";
@@ -35,17 +35,26 @@ pub(crate) struct Certificates(Vec<Range<Duration>>);
 /// A period in which as many of them as possible are valid.
 pub(crate) struct Validity(Range<Duration>);
 
+/// Reads the period of a certificate in DER. It is the third sequence of the signed part (RFC 5280, 4.1). A crate for all
+/// of X.509 would add a second `syn` to every user's build.
+fn validity_of(certificate: &[u8]) -> Option<Range<Duration>> {
+    let signed: Vec<AnyRef<'_>> = Vec::<AnyRef<'_>>::from_der(certificate).ok()?.first()?.decode_as().ok()?;
+    let period = signed.into_iter().filter(|field| field.tag() == Tag::Sequence).nth(2)?;
+    let [start, end] = period.decode_as::<[AnyRef<'_>; 2]>().ok()?.map(|time| match time.tag() {
+        Tag::UtcTime => time.decode_as().map(|it: UtcTime| it.to_unix_duration()),
+        _ => time.decode_as().map(|it: GeneralizedTime| it.to_unix_duration()),
+    });
+    Some(start.ok()?..end.ok()?)
+}
+
 impl Certificates {
     /// Adds a certificate in DER, or all those in PEM that a text has.
     pub(crate) fn add(&mut self, content: &[u8]) {
         let pem = find_iter(content, BEGIN).filter_map(|start| {
             let length = memchr::memmem::find(&content[start..], END)? + END.len();
-            Certificate::from_pem(&content[start..start + length]).ok()
+            validity_of(&der::pem::decode_vec(&content[start..start + length]).ok()?.1)
         });
-        for certificate in pem.chain(Certificate::from_der(content)) {
-            let validity = certificate.tbs_certificate.validity;
-            self.0.push(validity.not_before.to_unix_duration()..validity.not_after.to_unix_duration());
-        }
+        self.0.extend(pem.chain(validity_of(content)));
     }
 
     /// Adds those of a small file, or of the files in a folder whose names suggest it, except below `hidden`.

@@ -83,7 +83,7 @@ fn as_executable() {
     std::process::exit(result.is_err().into());
 }
 
-/// Returns the exit code of the first run that does not pass.
+/// Returns the exit code of the first run that fails, or else of the first that is undecided.
 fn expected_code(sabotage: &str) -> i32 {
     match sabotage {
         "exits-at-once" | "exits-quietly" | "exits-after-restart" => LIVENESS,
@@ -106,10 +106,11 @@ fn no_broken_store_passes(story: &str) {
         let with_seed = |seed: u64| {
             run(folder.path(), &["stormglass", "run", &story, "--seed", &seed.to_string(), "--bug", sabotage])
         };
-        match (1..=SEEDS).map(with_seed).find(|ran| ran.code != Some(0)) {
+        let weaker = [0, if expected_code(sabotage) == UNDECIDED { 0 } else { UNDECIDED }].map(Some);
+        match (1..=SEEDS).map(with_seed).find(|ran| !weaker.contains(&ran.code)) {
             Some(ran) if ran.code == Some(expected_code(sabotage)) => {}
             Some(ran) => wrong.push(format!("{sabotage} exits with {:?}:\n{}", ran.code, ran.text)),
-            None => wrong.push(format!("{sabotage} passes")),
+            None => wrong.push(format!("{sabotage} never fails")),
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));

@@ -375,7 +375,8 @@ async fn stuck(stage: Stage) {
     stage.storm(Weather::lasting(3 * SECOND, 3 * SECOND).with(Kind::WriteErrors), &[server], &[]).await;
     let calm_at = world.now();
     sleep(SECOND).await;
-    stage.claim(saved_at.get() > calm_at, "the server saves again", String::new);
+    // A claim or an assertion would be about data, which no restart excuses.
+    (saved_at.get() > calm_at).then_some(()).expect("the server saves again");
 }
 
 #[test]

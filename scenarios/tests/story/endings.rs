@@ -317,7 +317,7 @@ async fn story_with_a_standby(stage: Stage) {
     stormglass::sim::time::sleep(SECOND).await;
     world.crash(servers[1]);
     world.restart(servers[1]);
-    stormglass::sim::time::sleep(SECOND).await;
+    stage.storm(stormglass::Weather::lasting(SECOND, SECOND).pauses(), &servers, &[]).await;
 }
 
 #[test]

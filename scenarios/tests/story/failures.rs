@@ -69,7 +69,8 @@ fn a_kept_failure_outlives_an_edit_and_is_not_lost_with_its_test() {
     test(&["EDITED=1"]).has(FAILED, &["-1.json: still fails"]);
     let orphan = fs::read_to_string(&kept).unwrap().replace("a_coin_decides", "former");
     fs::write(kept.with_file_name("orphan.json"), orphan).unwrap();
-    test(&[]).has(FAILED, &["orphan.json: not run: there is no test `story/failing/former`"]);
+    fs::remove_file(&kept).unwrap();
+    test(&["EDITED=1"]).has(FAILED, &["orphan.json: not run: there is no test `story/failing/former`"]);
 }
 
 #[test]
@@ -82,7 +83,7 @@ fn a_kept_failure_that_the_same_program_passes_is_undecided() {
     run(folder.path(), &["MODE=other", "stormglass", "replay", file]).has(3, &["MODE has another value"]);
     let campaign = ["stormglass", "fuzz", "story/failing/fails_in_one_mode", "--seeds", "1"];
     run(folder.path(), &[&campaign[..], &["--corpus", "stormglass-corpus"]].concat())
-        .has(0, &["not shown to be fixed", "MODE is no longer set"]);
+        .has(3, &["not shown to be fixed", "MODE is no longer set"]);
     as_if_edited(&folder.path().join(file));
     test(folder.path(), &[], "fails_in_one_mode").has(0, &["1 passed"]);
 }

@@ -121,7 +121,7 @@ fn what_is_enqueued_comes_out() {
             ("0 enqueue 1; 1 dequeue ! info; 2 drain = []", "violated, lost 1"),
             ("0 enqueue 1; 1 drain = [1 9]", "violated, unexpected 9"),
             ("0 enqueue 1; 1 dequeue = 1; 1 drain = [1]", "holds, (duplicated 1)"),
-            ("0 enqueue 1 ! fail; 1 dequeue = 1", "holds, (aborted-read 1)"),
+            ("0 enqueue 1 ! fail; 1 dequeue = 1", "violated, aborted-read 1"),
             ("0 enqueue 1; 1 drain ! info", "undecided"),
             ("0 enqueue 1; 1 drain ! info; 2 drain = [1]", "holds"),
         ],

@@ -12,14 +12,15 @@ fn all_reads_decide_what_is_lost_or_stale() {
         // An element of unknown outcome is known once it was read.
         ("0 add 1 ! info; 1 read = [1]; 1 read = []", "violated, lost 1"),
         ("0 add 1; 1 read = [1]; 1 read = []; 1 read = [1]", "holds, (stale 1)"),
-        ("0 add 1; 1 read! = []; 2 read! = [1]", "holds, (diverged 1), (stale 1)"),
+        ("0 add 1; 1 read! = []; 2 read! = [1]", "violated, diverged 1, (stale 1)"),
+        ("0 add 1; 1 read! = []; 1 read! = [1]", "holds, (stale 1)"),
         ("0 add 1; 2 read! = [1]; 1 read! = []", "violated, lost 1"),
         // The read that began last counts, not the one that returned last.
         ("0 add 1; 1 invoke read; 2 read = []; 1 ok read [1]", "violated, lost 1"),
         // A read may miss an add that was not acknowledged when it began.
         ("0 add 1; 0 invoke add 2; 1 invoke read; 0 ok add 2; 1 ok read [1]; 0 add 3", "holds"),
-        ("0 add 1; 1 read = [1 9]", "holds, (unexpected 9)"),
-        ("0 add 1 ! fail; 1 read = [1]", "holds, (aborted-read 1)"),
+        ("0 add 1; 1 read = [1 9]", "violated, unexpected 9"),
+        ("0 add 1 ! fail; 1 read = [1]", "violated, aborted-read 1"),
         ("0 add 1", "undecided"),
         ("0 add 1 ! info; 1 read = []", "undecided"),
     ];
@@ -41,7 +42,7 @@ fn the_last_read_decides_a_set() {
             ("0 add 1; 0 add 2; 1 read = [1 2]; 1 read = [2]; 1 read ! info", "violated, lost 1"),
             ("0 add 1; 1 read = [1 9]", "violated, unexpected 9"),
             ("1 read = []; 0 add 1", "violated, unseen 1"),
-            ("0 add 1 ! fail; 1 read = [1 1]", "holds, (duplicated 1), (aborted-read 1)"),
+            ("0 add 1 ! fail; 1 read = [1 1]", "violated, aborted-read 1, (duplicated 1)"),
             ("0 add 1", "undecided"),
             ("0 add 1; 1 read = nil", "undecided"),
         ],

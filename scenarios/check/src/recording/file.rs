@@ -281,10 +281,14 @@ impl CheckSpec {
         // A history that is too short for a verdict still gets its counts and its report.
         let gap = gap.or_else(|| checked.is_none().then(|| UNFINISHED.to_owned()));
         let mut result = checked.unwrap_or_else(|| run_checker(&rules.convert(&history.operations)))?;
-        let further = Vec::from_iter(assessment.further.iter().map(|it| it.violation.witness.clone()));
+        // A lost write may head the failures although the checker has found nothing.
+        let is_violated = result.outcome == Outcome::Checked(Verdict::Safety);
+        let unshown = assessment.failures.iter().filter(|it| !is_violated && it.verdict == Verdict::Safety);
+        let further =
+            Vec::from_iter(unshown.chain(&assessment.further).map(|it| it.violation.witness.clone()));
         let undecided =
             assessment.failures.first().filter(|_| result.outcome == Outcome::Checked(Verdict::Holds));
-        if assessment.failures.iter().any(|it| it.verdict == Verdict::Safety) {
+        if is_violated {
             result.remarks.extend(further);
         } else if !further.is_empty() {
             let violated = FileResult::violated(name, self.level(), further.join("\n"));

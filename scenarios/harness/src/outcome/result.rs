@@ -124,11 +124,11 @@ impl RunResult {
         self.examination.suspicions.warnings.insert(text);
     }
 
-    /// Makes a run that has passed count as one that has tested nothing.
+    /// Makes a run that has passed, or has only known failures, count as one that has tested nothing.
     pub(crate) fn lacks(&mut self, gap: MissingEvidence) {
-        if self.verdict == Verdict::Holds {
-            self.verdict = Verdict::Undecided;
-            self.failures.push(super::verdict::failure_of_gap(&gap, &Default::default()));
+        if self.failures.iter().all(|failure| self.rules.knows(failure)) && !self.gaps.contains(&gap) {
+            self.verdict = self.verdict.max(Verdict::Undecided);
+            self.failures.insert(0, super::verdict::failure_of_gap(&gap, &Default::default()));
             self.tested.nothing = [(gap.summary(), 1)].into();
             self.gaps.push(gap);
         }

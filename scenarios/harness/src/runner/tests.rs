@@ -168,7 +168,8 @@ fn no_failure_or_outage_vanishes_without_a_printed_excuse() {
         // The trace is that of an execution with the first failure.
         let shown = all.iter().find(|run| run.digest == merged.digest).unwrap();
         assert_eq!(fs::read_to_string(trace.path()).unwrap(), format!("{:?}", merged.digest), "case {case}");
-        assert!(merged.failures.first().is_none_or(|failure| has(shown, failure)), "case {case}");
+        let is_added = merged.gaps.contains(&MissingEvidence::UnexaminedErrors);
+        assert!(is_added || merged.failures.first().is_none_or(|it| has(shown, it)), "case {case}");
         most_executions = most_executions.max(all.len());
     }
     assert!(excused > 100 && kept_from_earlier > 100, "{excused} {kept_from_earlier}");
