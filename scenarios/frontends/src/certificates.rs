@@ -63,7 +63,9 @@ impl Certificates {
         while let Some(next) = queue.pop_front().filter(|_| entries < MAX_ENTRIES) {
             let Ok(metadata) = inputs::metadata(&next) else { continue };
             let is_named = next.extension().is_some_and(|own| EXTENSIONS.iter().any(|it| own == *it));
-            if metadata.is_file() && metadata.size <= MAX_BYTES && (is_named || next == path) {
+            // A file that is read becomes an input of findings, which `.env` must not.
+            let is_given = next == path && !next.ends_with(".env");
+            if metadata.is_file() && metadata.size <= MAX_BYTES && (is_named || is_given) {
                 self.add(&inputs::read(&next).unwrap_or_default());
             } else if metadata.is_dir() && hidden != Some(&next) {
                 let mut names = inputs::names(&next).unwrap_or_default();

@@ -68,8 +68,9 @@ fn a_kept_failure_outlives_an_edit_and_is_not_lost_with_its_test() {
     test(&[]).has(FAILED, &["fails with seed 1, see stormglass-corpus/"]);
     test(&["EDITED=1"]).has(FAILED, &["-1.json: still fails"]);
     let orphan = fs::read_to_string(&kept).unwrap().replace("a_coin_decides", "former");
+    fs::remove_dir_all(kept.parent().unwrap()).unwrap();
+    fs::create_dir(kept.parent().unwrap()).unwrap();
     fs::write(kept.with_file_name("orphan.json"), orphan).unwrap();
-    fs::remove_file(&kept).unwrap();
     test(&["EDITED=1"]).has(FAILED, &["orphan.json: not run: there is no test `story/failing/former`"]);
 }
 

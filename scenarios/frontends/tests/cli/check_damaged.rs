@@ -112,11 +112,11 @@ fn unusual() {
         (b"0\t:invoke\t:write\t1\r\n0\t:ok\t:write\t1\r\n", "linearizable"),
         (most.as_bytes(), "linearizable"),
     ] {
-        check(bytes, "--model cas-register", 0, words);
+        check(bytes, "--model cas-register --allow no-read", 0, words);
     }
     // One client may have two operations open, since only times determine the order.
     let second = PUT.replace("\"1\"", "\"2\"");
-    check(format!("{PUT}\n{second}\n").as_bytes(), "--model kv", 0, "(2 operations)");
+    check(format!("{PUT}\n{second}\n").as_bytes(), "--model kv --allow no-read", 0, "(2 operations)");
 }
 
 fn limits() {

@@ -86,9 +86,9 @@ fn a_model_is_suggested() {
         ("'op':'put','key':1,'value':1; 'op':'get','key':1,'output':1", "--model kv"),
         ("'op':'add','value':1; 'op':'read','output':1", "--model counter"),
         ("'op':'add','value':1; 'op':'read','output':[1]", "--model set"),
-        ("'op':'push','value':1", "--model stack"),
+        ("'op':'push','value':1; 'op':'pop','output':1", "--model stack"),
         ("'op':'generate','output':1", "--workload unique-ids"),
-        ("'txn':[['w',1,1]],'type':'ok'", "--model rw-register --level serializable"),
+        ("'txn':[['w',1,1],['r',1,1]],'type':'ok'", "--model rw-register --level serializable"),
     ] {
         for wrong in ["", "--model lock"] {
             check(&lines(operations), wrong).code(64).stderr(&format!("Try {options}."));

@@ -19,7 +19,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("check_in_ci::real_time_has_a_unit", real_time_has_a_unit),
 ];
 
-const FINE: &str = r#"{"client":0,"op":"put","key":"easy","value":1,"call":0,"return":10}"#;
+const FINE: &str = r#"{"client":0,"op":"get","key":"easy","output":null,"call":0,"return":10}"#;
 const WRONG: &str = r#"{"client":0,"op":"get","key":"k","output":1,"call":0,"return":10}"#;
 
 /// Returns a history in which the key `slow` has 120 concurrent puts, and reads that no order of them explains.

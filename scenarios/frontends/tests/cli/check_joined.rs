@@ -33,7 +33,8 @@ fn pair(operation: &str, call: u64, end: u64) -> String {
 }
 
 fn operations() {
-    check(WRITE, MISS, "a b --model register").code(0).stderr("add --join");
+    check(WRITE, MISS, "a b --model register").code(64).stderr("add --join, or --separately");
+    check(WRITE, MISS, "a b --model register --separately").code(3).stdout("no read was answered");
     let whole = format!("{WRITE}\n{MISS}");
     assert_eq!(check(&whole, &whole, "a b --model register").code(1).err, "");
     let resaved = format!("\u{feff}[\r\n\r\n{MISS}]");

@@ -58,7 +58,9 @@ fn transactions() {
         anomaly["cycle"].as_array().unwrap().iter().map(|edge| &edge["dependency"]).collect();
     assert_eq!(ways, ["realtime", "rw"]);
     let twice = LATE.replace("[\"r\",\"x\",null]", "[\"w\",\"x\",1]");
-    check(&[("twice", &twice)], "--model rw-register --level serializable").code(0);
+    check(&[("twice", &twice)], "--model rw-register --level serializable --allow no-read").code(0);
+    let apart = LATE.replace("[\"r\",\"x\"", "[\"r\",\"y\"");
+    check(&[("h", &apart)], "--model rw-register --level serializable").code(3).stdout("is ever read");
     for (text, model, words) in [
         (SKEW, "rw-register", "h:1: expected micro-operation 2 of :value to be w or r; append is for lists"),
         (

@@ -122,7 +122,7 @@ fn models() {
         let line = |client: u8, call: u64, operation: &str| {
             format!("{{\"client\":{client},{operation},\"call\":{call},\"return\":{}}}\n", call + 5)
         };
-        page(model, "linearizable", &line(0, 10, right), 0);
+        page(model, "linearizable --allow no-read", &line(0, 10, right), 0);
         page(model, "linearizable", &(line(0, 10, wrong) + &line(1, 30, right)), 1);
     }
 }
@@ -176,7 +176,7 @@ fn nemesis() {
         let log = events.map(|[process, kind, f, value]| format!("{process}\t:{kind}\t:{f}\t{value}\n"));
         for history in [edn, log] {
             fs::write(folder.path().join("h"), history.concat()).unwrap();
-            call(folder.path(), &format!("check h {flags} --html h.html")).code(0);
+            call(folder.path(), &format!("check h {flags} --allow no-read --html h.html")).code(0);
             let page = fs::read_to_string(folder.path().join("h.html")).unwrap();
             assert_eq!(page.matches("nemesis: st").count(), 1, "{flags}");
             assert!(

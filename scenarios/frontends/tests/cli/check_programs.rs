@@ -32,7 +32,7 @@ fn crash() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("h"), r#"{"client":"a","op":"take","call":1,"return":2}"#).unwrap();
     let program = format!("[ -e crashed ] || {{ touch crashed; kill -SEGV $PPID; }}; {LOCK}");
-    let mut command = command(folder.path(), "check h h --junit r.xml --model-program");
+    let mut command = command(folder.path(), "check h h --separately --junit r.xml --model-program");
     let said = finish(command.arg(program).env("INIT", FREE)).code(70);
     assert!(!said.stdout("Stormglass crashed").stdout("h  linearizable").out.contains("memory"));
     let junit = fs::read_to_string(folder.path().join("r.xml")).unwrap();

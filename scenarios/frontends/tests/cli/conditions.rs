@@ -101,7 +101,7 @@ fn a_failed_sync_is_named_with_the_way_out() {
     let finding = names.find(|name| name.ends_with(".json")).expect("a finding");
     let edit = "except = [\"sync-errors\"]";
     call(folder.path(), &format!("shrink findings/{finding} --budget 60 --jobs 1"))
-        .stdout("shrinking could not remove a failed sync (sync-errors)\n")
+        .stdout("shrinking could not remove a failed sync (sync-errors), or put a crash in its place")
         .stdout("many stores do not survive a failed sync")
         .stdout(edit);
 

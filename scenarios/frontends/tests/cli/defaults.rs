@@ -78,7 +78,7 @@ fn an_adapter_that_dies_of_a_reply_prevents_a_pass() {
     .unwrap();
     // It dies of its first operation, and then reads nothing and refuses to write.
     let adapter = "read op; [ -e died ] || { : >died; echo 'json.JSONDecodeError: Extra data' >&2; exit 1; }
-        while :; do case $op in *value*) echo '{\"fail\":true}';; *) echo '{\"output\":null}';; esac; read op || exit; done";
+        while :; do case $op in *value*) echo '{\"type\":\"fail\"}';; *) echo '{\"output\":null}';; esac; read op || exit; done";
     fs::write(folder.path().join("a.sh"), adapter).unwrap();
     call(folder.path(), "run s.toml --seed 1").code(3).stdout("the adapter c died of").stdout(declaration);
 }
@@ -165,7 +165,8 @@ fn all_servers_go_down_only_if_their_data_is_on_disk() {
     );
     let draws_all = |script: &str| {
         let folder = story(&toml, script)?;
-        Some(!has(&call(folder.path(), FUZZ).out, "max-down = all, because"))
+        let of_seed = |seed| call(folder.path(), &format!("run s.toml --seed {seed} -v")).out;
+        Some((0..6).any(|seed| has(&of_seed(seed), "all servers may be down")))
     };
     let Some(is_drawn) = draws_all("[ $1 ] && exit; echo up; while sleep 1; do echo data >>log; done") else {
         return;
@@ -185,8 +186,12 @@ fn ids(ran: &Finished) -> BTreeSet<String> {
 fn an_id_has_the_fate_of_the_lost_write() {
     const FUZZ: &str = "fuzz s.toml --from 1 --seeds 4 -j1";
     // The storm ends with the fault, so that no later write replaces what it has lost.
-    let rest =
-        |kind| format!("[workload]\nsupports = ['delete']\n{}", once(kind).replace("at = '1s'", "at = '3s'"));
+    let rest = |kind| {
+        format!(
+            "count = 3\n[workload]\nsupports = ['delete']\n{}",
+            once(kind).replace("at = '1s'", "at = '8s'")
+        )
+    };
     let Some(dropping) = store("never-syncs", &rest("power-losses")) else { return };
     let dropped = call(dropping.path(), FUZZ).code(1).stdout("a power loss dropped it");
     let reviving = store("forgets-deletes", &rest("crashes")).unwrap();
@@ -202,7 +207,7 @@ fn an_id_has_the_fate_of_the_lost_write() {
 }
 
 fn an_abandoned_call_is_no_timeout() {
-    let Some(folder) = store("", "op-timeout = '60s'\n[faults]\nkinds = ['resets']\nstorm = '3s'") else {
+    let Some(folder) = store("", "op-timeout = '60s'\n[faults]\nkinds = ['resets']\nstorm = '10s'") else {
         return;
     };
     let ran = call(folder.path(), "run s.toml --seed 1 -v --setting conditions.cancellation=on").code(0);

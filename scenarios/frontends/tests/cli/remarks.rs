@@ -163,7 +163,7 @@ fn a_store_has_parts_that_clients_do_not_use() {
     RemarkKind::NeverSucceeds.assert_in(&call(folder.path(), "rehearse s.toml").code(0).out);
     let admin = "[[node]]\nname = 'admin'\nrun = '/usr/bin/python3 -S c.sh'\nready = 7000\n";
     let client = "[[client]]\nname = 'c'\nrun = ['/usr/bin/python3', '-Sc', \
-                  'import socket; s = socket.create_connection((\"db\", 7000)); s.send(b\"{{\\\"op\\\":\\\"get\\\"}}\\n\"); s.recv(9)']";
+                  'import socket; s = socket.create_connection((\"db\", 7000)); s.send(b\"{ \\\"op\\\":\\\"get\\\" }\\n\"); s.recv(9)']";
     let toml = format!("{}{admin}{client}\n[faults]\nkinds = []", admin.replace("admin", "db"));
     fs::write(folder.path().join("s.toml"), toml).unwrap();
     call(folder.path(), "run s.toml --seed 1").remark(RemarkKind::IdleServer);
@@ -215,7 +215,7 @@ fn earlier_results_are_incomplete() {
     fs::copy(folder.join("other.toml"), folder.join("s.toml")).unwrap();
     let finding = fs::read_dir(folder.join("corpus")).unwrap().flatten().map(|entry| entry.path());
     let finding = finding.filter(|path| path.extension().is_some_and(|it| it == "json")).min().unwrap();
-    call(folder, &format!("replay {} -v", finding.display())).remark(RemarkKind::SettingGone);
+    call(folder, &format!("replay {} --tries 0 -v", finding.display())).remark(RemarkKind::SettingGone);
 }
 
 fn a_stored_finding_has_no_rate() {
@@ -229,7 +229,7 @@ fn a_stored_finding_has_no_rate() {
 
 fn maelstrom_nodes_talk_only_to_clients() {
     let echo = r#"while read -r m; do
-        echo "$m" | sed 's/"src"/"x"/; s/"dest"/"src"/; s/"x"/"dest"/; s/"msg_id"/"in_reply_to"/; s/"type":"\([a-z]*\)"/"type":"\1_ok"/'
+        echo "$m" | sed 's/"src"/"x"/; s/"dest"/"src"/; s/"x"/"dest"/; s/"msg_id"/"in_reply_to"/; s/,"node_id":.*\]//; s/"type":"\([a-z]*\)"/"type":"\1_ok"/'
         done"#;
     let Some(folder) = story("", &format!("#!/bin/sh\n{echo}")) else { return };
     fs::set_permissions(folder.path().join("c.sh"), fs::Permissions::from_mode(0o755)).unwrap();

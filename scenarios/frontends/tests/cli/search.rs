@@ -84,7 +84,7 @@ fn a_longer_timeout_is_no_fix() {
 
 fn faults_respect_their_kinds_and_max_down() {
     let toml = format!(
-        "{SCRIPTED}count = 3\nleader = 'f'\n[faults]\nkinds = ['crashes', 'partitions']\nstorm = '2s'"
+        "{SCRIPTED}count = 3\nleader = 'f'\n[faults]\nkinds = ['crashes', 'partitions']\nmax-down = 1\nstorm = '2s'"
     );
     let Some(folder) =
         story(&toml, "for word in a b c d e f; do echo $word; echo >$word; done; exec sleep 999")

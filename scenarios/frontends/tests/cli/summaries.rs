@@ -82,11 +82,15 @@ fn of_one_failure() {
 fn has_warnings() {
     let node = "[[node]]\nname = 'db'\nrestart = '100ms'\n\
         run = ['sh', '-c', 'test -e up && exec sleep 999; touch up; echo error: no lock >&2; exit 1']\n";
-    let Some(folder) = story(&format!("{node}{CLIENT}"), "echo 'not ok 1 - orders'; sleep 9") else { return };
+    let Some(folder) =
+        story(&format!("{node}{CLIENT}"), "echo 'not ok 1 - orders'; echo 'ok 1 - orders'; sleep 9")
+    else {
+        return;
+    };
     let ran = call(folder.path(), "fuzz s.toml --from 0 --seeds 2 --markdown r.md").code(0);
     assert!(ran.out.lines().all(|line| line.chars().count() <= 100), "{}", ran.out);
     ran.stdout("warning: db ended with exit code 1 and was restarted: error: no lock (2 times)")
-        .stdout("orders failed: a pipe or a wrapper may hide the exit code (in 2 of 2 runs)");
+        .stdout("orders failed, and later that it passed (in 2 of 2 runs)");
     assert!(read(folder.path(), "r.md").contains("no lock"));
 }
 

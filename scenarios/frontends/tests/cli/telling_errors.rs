@@ -111,5 +111,5 @@ fn the_rehearsal_shows_a_late_crash() {
         [workload]\nsupports = ['large-values']\n[faults]\nstorm = '1s'\n[check]\nmodel = 'kv'";
     let Some(folder) = story(&format!("{NODE}{client}"), script) else { return };
     call(folder.path(), "rehearse s.toml").stdout("large requests → db ended by itself with signal 6");
-    call(folder.path(), FUZZ).stdout("step \"large requests\", db ended by itself with signal 6");
+    call(folder.path(), FUZZ).code(1).stdout("in its rehearsal: db ended with signal 6");
 }

@@ -51,9 +51,11 @@ fn a_command_can_suspend_the_faults() {
 }
 
 fn a_command_that_waits_for_ever_is_killed() {
-    let commands = [["parallel_driver_a", "sleep 999"], ["anytime_a", "true"]];
+    let in_some_runs =
+        "[ -e /die ] || busybox od -An -N1 -tu1 /dev/urandom >/die; [ $(cat /die) -gt 64 ] || sleep 999";
+    let commands = [["singleton_driver_a", in_some_runs]];
     let Some(project) = project(&format!("deadline = '10s'\n{SHORT_STORM}"), &commands) else { return };
-    project.run().remark(RemarkKind::TestCommandKilled);
+    project.call("fuzz s.toml --from 1 --seeds 10 -j1").remark(RemarkKind::TestCommandKilled);
 }
 
 fn each_prefix_keeps_its_rules() {

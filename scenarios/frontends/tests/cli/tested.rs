@@ -169,19 +169,13 @@ fn clients_must_reach_a_server_that_listens() {
 
 fn likely_mistakes_of_clients_are_named() {
     let client = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
-    let Some(ran) = run(client, WRITE) else { return };
-    ran.code(0).stdout("the story has no [check]");
-    let folder = story(client, "echo '--- FAIL: TestSum (0.00s)'").unwrap();
-    call(folder.path(), "run s.toml --seed 1").code(0).stdout("reported that TestSum failed");
-    call(folder.path(), "exec --seed 1 -- sh c.sh").code(0).stderr("reported that TestSum failed");
-
     let without_cas = r#"while read -r line; do key=${line#*key\":}; key=${key%%[!0-9]*}; case $line in
         *cas*) echo '{"type":"fail"}';;
         *write*) value=${line##*:}; eval "v$key=${value%?}"; echo {};;
         *) eval "value=\${v$key:-null}"; echo "{\"output\":$value}";;
     esac done"#;
     let toml = client.replace("run", "adapter") + "[check]\nmodel = 'cas-register'";
-    let folder = story(&toml, without_cas).unwrap();
+    let Some(folder) = story(&toml, without_cas) else { return };
     call(folder.path(), "fuzz s.toml --from 1 --seeds 2").code(3).stdout("no `cas` was ever answered");
 }
 

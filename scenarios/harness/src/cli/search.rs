@@ -24,12 +24,12 @@ pub struct SeedSearch {
     pub failure: Option<RunResult>,
 }
 
-/// Runs at most `seeds` seeds on all cores, from 0 upwards, until one fails.
-pub fn search(story: &Story, bug: Option<&str>, seeds: u64) -> CommandResult<SeedSearch> {
-    let progress = Progress::new(Some(seeds));
+/// Runs these seeds on all cores until one fails.
+pub fn search(story: &Story, bug: Option<&str>, seeds: std::ops::Range<u64>) -> CommandResult<SeedSearch> {
+    let progress = Progress::new(Some(seeds.end - seeds.start));
     let failure = RefCell::<Option<RunResult>>::default();
     let (mut runs, mut events) = (0, 0);
-    let mut requests = (0..seeds).map(|seed| Schedules::default().request(story, seed, bug));
+    let mut requests = seeds.map(|seed| Schedules::default().request(story, seed, bug));
     let mut next = || if failure.borrow().is_none() { requests.next() } else { None };
     let mut done = |_: &RunRequest, outcome: RunResult| {
         progress.step();

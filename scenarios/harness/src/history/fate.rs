@@ -11,11 +11,18 @@ use crate::outcome::WriteFate;
 
 /// The disks of a cluster, for each group of replicas. By default there are none, and every fate is unknown.
 #[derive(Clone, Default)]
-pub(crate) struct ServerDisks(pub(crate) Vec<Vec<WriteLog>>);
+pub(crate) struct ServerDisks {
+    pub(crate) groups: Vec<Vec<WriteLog>>,
+    /// The time in nanoseconds at which the logs begin. The first writes of the clients are earlier.
+    pub(crate) since: u64,
+}
 
 impl ServerDisks {
     /// Returns the fate of a write of this key, or `None` if no disk shows its bytes, as with compression.
     pub(super) fn fate(&self, key: Option<&str>, write: &IndexedWrite) -> Option<WriteFate> {
+        if write.span.call < self.since {
+            return None;
+        }
         let is_deletion = write.value.is_empty();
         let text = if is_deletion { key? } else { &write.value };
         let [called, visible] = [write.span.call, write.visible_at].map(Duration::from_nanos);
@@ -31,7 +38,7 @@ impl ServerDisks {
             (group.len(), copies.collect::<Vec<_>>())
         };
         // Of several groups, such as proxies with a log and a store, the one that has written last holds the data.
-        let groups = self.0.iter().map(copies);
+        let groups = self.groups.iter().map(copies);
         let (replicas, copies) = groups.max_by_key(|(_, copies)| copies.iter().map(|copy| copy.at).min())?;
         let is_majority =
             |wanted: &dyn Fn(&&FirstCopy) -> bool| 2 * copies.iter().filter(wanted).count() > replicas;

@@ -154,7 +154,7 @@ impl Disk {
         self.tree = Tree::new();
         self.tree.changes = changes;
         self.journal.clear();
-        self.ext4 = self.ext4.is_some().then(Box::default);
+        self.ext4.iter_mut().for_each(|ext4| _ = ext4.take());
         self.handles.clear();
         self.unopened.clear();
         self.host_copies.clear();

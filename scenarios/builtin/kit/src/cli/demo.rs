@@ -19,6 +19,8 @@ struct PlantedBug {
     story: &'static str,
     name: &'static str,
     description: &'static str,
+    /// The seed at which the search begins. The next failure is short and typical, and the README shows it.
+    from: u64,
 }
 
 /// The demo plants the first of these bugs whose story is in the build.
@@ -27,11 +29,13 @@ const BUGS: [PlantedBug; 2] = [
         story: "raft/generic",
         name: "reads-without-quorum",
         description: "a Raft leader answers reads without confirming that it is still the leader",
+        from: 20,
     },
     PlantedBug {
         story: "kv/full_queue",
         name: "refuses-when-full",
         description: "a server gives a wrong answer when its queue is full",
+        from: 0,
     },
 ];
 
@@ -64,13 +68,19 @@ impl Demo {
         heading(
             "1. Test the systems. Each seed injects different faults of the network, machines and disks",
         )?;
-        self.fuzz(&correct, self.seeds, Verdict::Holds, None)?;
+        self.fuzz(&correct, 0..self.seeds, Verdict::Holds, None)?;
         heading(&format!("\n2. Plant a bug: {}", bug.description))?;
-        let failure = search(story, Some(bug.name), SEARCH_SEEDS)?.failure.ok_or_else(|| {
-            CommandError::Internal(format!("{SEARCH_SEEDS} seeds did not find the bug {}", bug.name))
-        })?;
+        let failure =
+            search(story, Some(bug.name), bug.from..bug.from + SEARCH_SEEDS)?.failure.ok_or_else(|| {
+                CommandError::Internal(format!("{SEARCH_SEEDS} seeds did not find the bug {}", bug.name))
+            })?;
         let found = format!("Seed {} fails.", failure.seed);
-        self.fuzz(&[bug.story, "--bug", bug.name], failure.seed + 1, failure.verdict, Some(&found))?;
+        self.fuzz(
+            &[bug.story, "--bug", bug.name],
+            bug.from..failure.seed + 1,
+            failure.verdict,
+            Some(&found),
+        )?;
         self.investigate(&failure.reference(), failure.verdict)?;
         Ok(0)
     }
@@ -78,12 +88,12 @@ impl Demo {
     fn fuzz(
         &self,
         selection: &[&str],
-        seeds: u64,
+        seeds: std::ops::Range<u64>,
         expected: Verdict,
         summary: Option<&str>,
     ) -> Result<(), CommandError> {
-        let seeds = seeds.to_string();
-        let mut words = [&["fuzz"], selection, &["--from", "0", "--seeds", &seeds]].concat();
+        let [from, seeds] = [seeds.start, seeds.end - seeds.start].map(|it| it.to_string());
+        let mut words = [&["fuzz"], selection, &["--from", &from, "--seeds", &seeds]].concat();
         if self.findings != FINDINGS {
             words.extend(["--findings", &self.findings]);
         }

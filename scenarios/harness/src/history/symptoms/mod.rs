@@ -22,7 +22,7 @@ type SymptomReads<'a> = BTreeMap<HistorySymptom, Vec<WrongRead<'a>>>;
 struct WrongRead<'a> {
     operation: usize,
     key: Option<&'a str>,
-    /// The first write that it lacks. Counters do not show that.
+    /// The first write that it lacks, of those that the disks have logged. Counters do not show that.
     missed: Option<&'a IndexedWrite>,
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn split(
     }
     let mut examples = SymptomReads::new();
     for (name, key) in &keys {
-        examine(name.as_deref(), key, final_from.unwrap_or(NEVER), &mut examples);
+        examine(name.as_deref(), key, final_from.unwrap_or(NEVER), disks.since, &mut examples);
     }
     // The checker's counterexample shows only one of several symptoms.
     if examples.len() > 1 {
@@ -79,7 +79,13 @@ pub(crate) fn split(
 }
 
 /// Adds the wrong reads of one key to `examples`. The final reads tell a lost write from a stale read.
-fn examine<'a>(name: Option<&'a str>, key: &'a KeyHistory, final_from: u64, examples: &mut SymptomReads<'a>) {
+fn examine<'a>(
+    name: Option<&'a str>,
+    key: &'a KeyHistory,
+    final_from: u64,
+    logged_from: u64,
+    examples: &mut SymptomReads<'a>,
+) {
     // A counter does not show single writes, so it is compared with the least and the most that it can be.
     let visible_increments = CounterTotals::new(key, |write| write.visible_at, |amount| amount.max(0));
     let called_increments = CounterTotals::new(key, |write| write.span.call, |amount| amount.max(0));
@@ -122,7 +128,11 @@ fn examine<'a>(name: Option<&'a str>, key: &'a KeyHistory, final_from: u64, exam
         };
         let has_writes =
             matches!(symptom, Lost | Undone | Stale) && !matches!(read.seen, ReadValue::Count(_));
-        let missed = if has_writes { key.missed(read, read.span.call).next() } else { None };
+        let missed = if has_writes {
+            key.missed(read, read.span.call).take(MAX_SOUGHT).find(|it| it.span.call >= logged_from)
+        } else {
+            None
+        };
         examples.entry(symptom).or_default().push(WrongRead { operation: read.operation, key: name, missed });
     }
 }

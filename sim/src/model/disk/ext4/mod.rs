@@ -52,6 +52,14 @@ pub(super) struct Ext4 {
     pub(super) has_renamed_unwritten: bool,
 }
 
+impl Ext4 {
+    /// Takes what was in memory. The rules of renames stay.
+    pub(super) fn take(&mut self) -> Self {
+        let Self { renames_like_xfs, has_renamed_unwritten, .. } = *self;
+        std::mem::replace(self, Self { renames_like_xfs, has_renamed_unwritten, ..Self::default() })
+    }
+}
+
 #[derive(Debug, Default)]
 struct ChangedFile {
     write_back_at: Option<u64>,

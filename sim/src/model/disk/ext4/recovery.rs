@@ -11,7 +11,7 @@ impl Disk {
     /// Commits a random prefix of the journal and reverts the rest. The caller decides afterwards
     /// which dirty data blocks survive.
     pub(in crate::model::disk) fn recover_journal(&mut self, outage: &mut Outage<'_>) {
-        let Some(ext4) = self.ext4.as_mut().map(std::mem::take) else { return };
+        let Some(ext4) = self.ext4.as_mut().map(|ext4| ext4.take()) else { return };
         let first = self.journal.committed();
         let mut end = self.journal.position();
         if first < end && outage.loses(DiskDetail::DirectoryChangeLost) {

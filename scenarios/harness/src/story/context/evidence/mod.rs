@@ -196,7 +196,8 @@ impl RunEvidence {
     /// Begins to log the writes to the disks of these groups of replicas.
     pub(crate) fn watch_disks(&self, groups: &[Vec<NodeId>]) {
         let logs = |group: &Vec<NodeId>| group.iter().map(|node| self.world.write_log(*node)).collect();
-        self.state.borrow_mut().disks = ServerDisks(groups.iter().map(logs).collect());
+        let since = self.world.now().as_nanos() as u64;
+        self.state.borrow_mut().disks = ServerDisks { groups: groups.iter().map(logs).collect(), since };
     }
 
     pub(crate) fn disks(&self) -> ServerDisks {
