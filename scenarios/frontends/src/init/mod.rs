@@ -116,7 +116,7 @@ impl Init {
             return Err(format!(
                 "{other} changes {file}, and a story reads only one file; merge them with `docker compose config > merged.yaml` \
                  and name that, or name {file} to leave the changes out"
-            ).into());
+            ));
         }
         let mut application = match compose {
             _ if !self.command.is_empty() => program::of_command(&folder, &self.command, self.port)?,

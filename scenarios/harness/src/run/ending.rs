@@ -93,10 +93,9 @@ impl EndedRun<'_> {
         tested.exercised.passed_without_faults = lacks_faults && conclusion.verdict == Verdict::Holds;
         tested.absent = executables.absent.into_iter().map(|absent| once(absent.feature)).collect_by_insert();
         tested.file_systems.extend(file_system.map(|model| once(model.name().to_owned())));
-        tested
-            .notes
-            .extend(executables.throttled.iter().map(|node| once(Remark::Throttled { node }.to_string())));
-        tested.notes.extend(missing_points.map(|why| once(Remark::NoPreemptionPoints { why }.to_string())));
+        let throttled = executables.throttled.iter().map(|node| Remark::Throttled { node });
+        let remarks = throttled.chain(missing_points.map(|why| Remark::NoPreemptionPoints { why }));
+        tested.notes.extend(remarks.map(|remark| once(remark.to_string())));
         tested.shared_starts.extend(self.shared_seed.map(|seed| seed.to_string()));
         for script in &context.faults.log().scripts {
             tested.strategies.extend(script.strategies.iter().cloned().map(once));

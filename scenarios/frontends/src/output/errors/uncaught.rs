@@ -20,7 +20,8 @@ const PYTHON_HEADINGS: [&str; 2] =
 /// Returns whether Python may print this line in a traceback. Other threads can log in between.
 fn fits_traceback(line: &str) -> bool {
     let class = line.split(": ").next().unwrap_or_default();
-    !class.contains(' ') || starts_with_any(line, &[" ", "Traceback ", "During handling ", "The above "])
+    !class.contains([' ', '-'])
+        || starts_with_any(line, &[" ", "Traceback ", "During handling ", "The above "])
 }
 
 /// The report that a runtime prints when an exception ends a thread or a task.

@@ -246,8 +246,7 @@ impl Member {
             environment.insert(variable.clone(), reader.fill(value.get_ref(), value)?);
         }
         let run = first.run.as_ref().or(group.run.as_ref()).or(group.adapter.as_ref());
-        let size =
-            |given: &Spanned<String>| bytes(given.get_ref()).map_err(|why| StoryFileError::at(given, why));
+        let size = |it: &Spanned<String>| bytes(it.get_ref()).map_err(|why| StoryFileError::at(it, why));
         let base = reader.base.cloned();
         let run = reader.optional("run", run)?.or_else(|| Command::in_image(&group.bases.first()?.command));
         let commands = group.commands.iter().map(|(name, it)| Ok((name.clone(), reader.command(name, it)?)));
