@@ -180,7 +180,7 @@ fn what_maelstrom_lets_pass_is_shown(folder: &Path) {
     fs::set_permissions(folder.join("forgetful"), fs::Permissions::from_mode(0o755)).unwrap();
     for (flags, code, text) in [
         ("lin-kv missing", 1, "not-linearizable"),
-        ("g-counter early", 2, "tolerated: 1 of 1 final reads did not succeed"),
+        ("g-counter early", 2, "the phase of final reads did not run to its end"),
         ("g-counter early --strict", 1, "no final read succeeded"),
         (
             "txn-list-append --max-txn-length 1 --consistency-models read-committed",

@@ -281,8 +281,9 @@ impl CheckSpec {
         // A history that is too short for a verdict still gets its counts and its report.
         let gap = gap.or_else(|| checked.is_none().then(|| UNFINISHED.to_owned()));
         let mut result = checked.unwrap_or_else(|| run_checker(&rules.convert(&history.operations)))?;
-        // A lost write may head the failures although the checker has found nothing.
-        let is_violated = result.outcome == Outcome::Checked(Verdict::Safety);
+        // The two can disagree: an unfinished history voids some violations, and a lost write needs no checker.
+        let is_violated = result.outcome == Outcome::Checked(Verdict::Safety)
+            && assessment.failures.iter().any(|it| it.verdict == Verdict::Safety);
         let unshown = assessment.failures.iter().filter(|it| !is_violated && it.verdict == Verdict::Safety);
         let further =
             Vec::from_iter(unshown.chain(&assessment.further).map(|it| it.violation.witness.clone()));
