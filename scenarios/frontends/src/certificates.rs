@@ -35,8 +35,9 @@ pub(crate) struct Certificates(Vec<Range<Duration>>);
 /// A period in which as many of them as possible are valid.
 pub(crate) struct Validity(Range<Duration>);
 
-/// Reads the period of a certificate in DER. It is the third sequence of the signed part (RFC 5280, 4.1). A crate for all
-/// of X.509 would add a second `syn` to every user's build.
+/// Returns the validity period of a DER certificate. That is the third `SEQUENCE` in its `tbsCertificate`, after the
+/// signature algorithm and the issuer (RFC 5280, section 4.1). The crate `x509-cert` could parse it, but would make every
+/// user compile a second version of `syn`.
 fn validity_of(certificate: &[u8]) -> Option<Range<Duration>> {
     let signed: Vec<AnyRef<'_>> = Vec::<AnyRef<'_>>::from_der(certificate).ok()?.first()?.decode_as().ok()?;
     let period = signed.into_iter().filter(|field| field.tag() == Tag::Sequence).nth(2)?;
@@ -63,7 +64,7 @@ impl Certificates {
         while let Some(next) = queue.pop_front().filter(|_| entries < MAX_ENTRIES) {
             let Ok(metadata) = inputs::metadata(&next) else { continue };
             let is_named = next.extension().is_some_and(|own| EXTENSIONS.iter().any(|it| own == *it));
-            // A file that is read becomes an input of findings, which `.env` must not.
+            // Findings record every file that is read here, and must record only the used variables of `.env`.
             let is_given = next == path && !next.ends_with(".env");
             if metadata.is_file() && metadata.size <= MAX_BYTES && (is_named || is_given) {
                 self.add(&inputs::read(&next).unwrap_or_default());

@@ -83,7 +83,7 @@ fn as_executable() {
     std::process::exit(result.is_err().into());
 }
 
-/// Returns the exit code of the first run that fails, or else of the first that is undecided.
+/// Returns the exit code that must expose a sabotage. Earlier seeds may pass or be undecided.
 fn expected_code(sabotage: &str) -> i32 {
     match sabotage {
         "exits-at-once" | "exits-quietly" | "exits-after-restart" => LIVENESS,

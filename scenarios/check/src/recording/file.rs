@@ -281,7 +281,8 @@ impl CheckSpec {
         // A history that is too short for a verdict still gets its counts and its report.
         let gap = gap.or_else(|| checked.is_none().then(|| UNFINISHED.to_owned()));
         let mut result = checked.unwrap_or_else(|| run_checker(&rules.convert(&history.operations)))?;
-        // The two can disagree: an unfinished history voids some violations, and a lost write needs no checker.
+        // The checker and the harness can disagree. The harness drops violations that only an unfinished history causes,
+        // and it finds lost writes that a weak level such as snapshot isolation allows.
         let is_violated = result.outcome == Outcome::Checked(Verdict::Safety)
             && assessment.failures.iter().any(|it| it.verdict == Verdict::Safety);
         let unshown = assessment.failures.iter().filter(|it| !is_violated && it.verdict == Verdict::Safety);

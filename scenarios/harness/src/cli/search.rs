@@ -24,7 +24,7 @@ pub struct SeedSearch {
     pub failure: Option<RunResult>,
 }
 
-/// Runs these seeds on all cores until one fails.
+/// Runs `seeds` in ascending order on all cores. It starts no more after a failure, and returns the lowest failing seed.
 pub fn search(story: &Story, bug: Option<&str>, seeds: std::ops::Range<u64>) -> CommandResult<SeedSearch> {
     let progress = Progress::new(Some(seeds.end - seeds.start));
     let failure = RefCell::<Option<RunResult>>::default();

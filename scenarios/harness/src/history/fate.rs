@@ -13,7 +13,8 @@ use crate::outcome::WriteFate;
 #[derive(Clone, Default)]
 pub(crate) struct ServerDisks {
     pub(crate) groups: Vec<Vec<WriteLog>>,
-    /// The time in nanoseconds at which the logs begin. The first writes of the clients are earlier.
+    /// The virtual time in nanoseconds at which logging began. Clients write before that to test that the cluster is
+    /// ready, and the fate of those writes is unknown.
     pub(crate) since: u64,
 }
 

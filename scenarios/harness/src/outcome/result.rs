@@ -124,7 +124,8 @@ impl RunResult {
         self.examination.suspicions.warnings.insert(text);
     }
 
-    /// Makes a run that has passed, or has only known failures, count as one that has tested nothing.
+    /// Records missing evidence, so that the run cannot pass. This does nothing if the run already has a failure that is
+    /// not listed as known.
     pub(crate) fn lacks(&mut self, gap: MissingEvidence) {
         if self.failures.iter().all(|failure| self.rules.knows(failure)) && !self.gaps.contains(&gap) {
             self.verdict = self.verdict.max(Verdict::Undecided);

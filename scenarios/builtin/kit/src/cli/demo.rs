@@ -19,7 +19,8 @@ struct PlantedBug {
     story: &'static str,
     name: &'static str,
     description: &'static str,
-    /// The seed at which the search begins. The next failure is short and typical, and the README shows it.
+    /// The first seed that the demo tries. It is chosen so that the first failure shrinks to a short run, which for Raft
+    /// is the one in the README.
     from: u64,
 }
 

@@ -22,7 +22,8 @@ type SymptomReads<'a> = BTreeMap<HistorySymptom, Vec<WrongRead<'a>>>;
 struct WrongRead<'a> {
     operation: usize,
     key: Option<&'a str>,
-    /// The first write that it lacks, of those that the disks have logged. Counters do not show that.
+    /// The first write that the read should have seen, among those made since the disks began logging. It is `None` for
+    /// a counter, whose value does not show which increment is missing.
     missed: Option<&'a IndexedWrite>,
 }
 

@@ -53,7 +53,8 @@ pub(super) struct Ext4 {
 }
 
 impl Ext4 {
-    /// Takes what was in memory. The rules of renames stay.
+    /// Returns the state that a reboot discards, and resets it. Unlike `mem::take`, it keeps the two XFS flags, since
+    /// the disk has the same file system afterwards.
     pub(super) fn take(&mut self) -> Self {
         let Self { renames_like_xfs, has_renamed_unwritten, .. } = *self;
         std::mem::replace(self, Self { renames_like_xfs, has_renamed_unwritten, ..Self::default() })
