@@ -54,8 +54,8 @@ pub(crate) struct ThreadContext {
     pub(crate) foreign_statics: Cell<Option<&'static statics::Hooks>>,
     /// Set once a thread has waited in `parking_lot`: see [`statics::wake_missed`].
     pub(crate) wake_missed: Cell<Option<fn()>>,
-    /// Set once a thread of a linked process has been preempted. It lets those of a node run on to their next calls.
-    pub(crate) end_preemptions: Cell<Option<fn(NodeId)>>,
+    /// Set once a thread of a linked process has been preempted.
+    pub(crate) preemption: Cell<Option<&'static PreemptionHooks>>,
     /// Whether the running step has read or changed state that nodes share, and so can depend on the order of
     /// steps on different nodes.
     pub(crate) shared_access: Cell<bool>,
@@ -127,7 +127,7 @@ thread_local! {
             has_custom_strategy: Cell::new(false),
             foreign_statics: Cell::new(None),
             wake_missed: Cell::new(None),
-            end_preemptions: Cell::new(None),
+            preemption: Cell::new(None),
             shared_access: Cell::new(false),
             buffer: Cell::new(None),
             has_woken: Cell::new(false),
@@ -240,4 +240,12 @@ pub(crate) fn with_world<R>(f: impl FnOnce(&mut WorldState) -> R) -> R {
 /// Returns the error for a call by code of a crashed node, such as a destructor.
 pub(crate) fn fenced_error() -> std::io::Error {
     std::io::Error::new(std::io::ErrorKind::BrokenPipe, "the node of this code has crashed")
+}
+
+/// The functions that the world needs once a thread of a linked process may hold a lock between its steps.
+pub(crate) struct PreemptionHooks {
+    /// Lets the preempted threads of a node run on, before it is paused.
+    pub(crate) end: fn(NodeId),
+    /// Returns whether the watchers must wait for a later step. The argument says that there is none.
+    pub(crate) defers_watchers: fn(bool) -> bool,
 }

@@ -38,7 +38,7 @@ pub(crate) mod waits;
 pub(crate) mod workers;
 
 pub(crate) use context::{
-    CONTEXT, ContextOfWorld, SPIN_READINGS, ThreadContext, fenced_error, is_simulated, mark_shared_access,
-    with_shared_world, with_world,
+    CONTEXT, ContextOfWorld, PreemptionHooks, SPIN_READINGS, ThreadContext, fenced_error, is_simulated,
+    mark_shared_access, with_shared_world, with_world,
 };
 pub(crate) use state::{NeverYields, Watcher, WorldState};

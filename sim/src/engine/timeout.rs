@@ -40,9 +40,10 @@ impl WorldState {
 
     /// Returns the timeout (in CPU time) if the run has exceeded it, and `None` otherwise.
     pub(crate) fn expired_timeout(&self) -> Option<Duration> {
-        // Linked processes run in a fork, where only the campaign's longer limit on real time applies. Users' tests may rely on that.
-        let is_native = self.executables.report.usage.is_empty() && !crate::guard::is_fork();
-        let limit = self.executables.time_limit.filter(|_| is_native)?;
+        // Linked processes run in a fork, where only the campaign's longer limit on real time applies, unless one spins.
+        let applies = self.executables.report.usage.is_empty()
+            && (!crate::guard::is_fork() || self.stalls.has_spinning_thread);
+        let limit = self.executables.time_limit.filter(|_| applies)?;
         let now = processor_time();
         let began = self.timeout.began.get().unwrap_or(now);
         self.timeout.began.set(Some(began));

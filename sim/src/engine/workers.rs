@@ -2,7 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use super::WorldState;
 use crate::NodeId;
+use crate::model::random::{DecisionKind, Overrides, StreamName, name_hash, scale};
+
+/// The numbers of workers from which a seed draws. Some bugs need a task that blocks the only worker.
+const COUNTS: [u64; 8] = [1, 1, 2, 2, 2, 2, 3, 4];
 
 /// The environment variable from which tokio takes its default number of workers.
 pub(crate) const VARIABLE: &str = "TOKIO_WORKER_THREADS";
@@ -24,15 +29,44 @@ pub(crate) struct UsedRuntimes {
 pub(crate) struct Workers {
     /// The value of `TOKIO_WORKER_THREADS` in a process that does not set the variable itself.
     pub(crate) count: Option<usize>,
+    /// Whether the seed has drawn that number.
+    is_drawn: bool,
     pub(crate) used: UsedRuntimes,
-    /// Why parallel tasks lack some of their preemption points.
+    /// Why threads that were to be preempted have no points.
     pub(crate) missing_points: Option<&'static str>,
 }
 
 impl Workers {
     pub(crate) const NONE: Workers = Workers {
         count: None,
+        is_drawn: false,
         used: UsedRuntimes { serial: BTreeSet::new(), parallel: BTreeSet::new() },
         missing_points: None,
     };
+
+    /// Records whether the tasks of a node's multi-thread runtime can overlap, if it has one.
+    pub(crate) fn note_runtime(&mut self, node: NodeId, is_parallel: Option<bool>) {
+        match is_parallel {
+            Some(true) => _ = self.used.parallel.insert(node),
+            // If the seed has drawn one worker, other seeds test what this one leaves out.
+            Some(false) if !(self.is_drawn && self.count == Some(1)) => _ = self.used.serial.insert(node),
+            _ => {}
+        }
+    }
+}
+
+impl WorldState {
+    /// Returns the number of workers for a new process, or `None` if the environment of the test sets it. Unless the test has
+    /// fixed it, the first call draws it. One worker is the calm value.
+    pub(crate) fn workers_of_process(&mut self) -> Option<usize> {
+        if self.workers.count.is_none() && workers_in_environment().is_none() {
+            let stream =
+                self.chance.open(name_hash(Overrides::WORKERS), || StreamName::Named(Overrides::WORKERS));
+            let draw = |bits| COUNTS[scale(bits, COUNTS.len() as u64) as usize];
+            self.workers.count =
+                Some(self.chance.decide(stream, DecisionKind::Below, 1, draw).clamp(1, 64) as usize);
+            self.workers.is_drawn = true;
+        }
+        self.workers.count
+    }
 }

@@ -16,7 +16,7 @@
 //! | `clock_getres` | 1 ns |
 //! | `getrusage` | nothing is used; for processes, as much CPU time as `clock` says |
 //! | `getrandom`, `getentropy`, also through `syscall`; `arc4random`, `rand`, `random`, `drand48` | the node's own random stream |
-//! | `sched_getaffinity`, `sysconf` for CPUs | one CPU |
+//! | `sched_getaffinity`, `sysconf` for CPUs | one CPU; in a linked process, one for each worker |
 //! | `gethostname`, `uname` | the node's name, and the same system on all machines |
 //! | `clock_nanosleep`, `nanosleep`, `usleep`, `sleep`, `poll` without files | refused, and returns at once |
 //! | a futex wait with a timeout (`Condvar::wait_timeout`, `park_timeout`, …) | refused, `ETIMEDOUT` |

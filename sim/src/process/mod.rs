@@ -9,7 +9,7 @@
 //! | names | those of the nodes, and `localhost` |
 //! | clocks, sleeping, timeouts | the node's clocks. Time passes while all wait, not while code runs |
 //! | random bytes | the node's random stream |
-//! | threads, `spawn_blocking`, locks, condition variables, channels | threads take turns: one runs until it waits. The seed decides which is next |
+//! | threads, `spawn_blocking`, locks, condition variables, channels | threads take turns: one runs until it waits, or is preempted at an atomic operation. The seed decides which is next |
 //! | `exit`, `abort`, the end of `main` | ends the process: the node is down until it is restarted |
 //! | static variables | each process has its own, from its start on |
 //! | files | on the node's disk, which lies over system folders such as `/etc` and `/usr` |
@@ -47,7 +47,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use crate::engine::property::found;
-use crate::engine::{panics, with_world, workers};
+use crate::engine::{WorldState, panics, with_world, workers};
 use crate::linux::linked;
 use crate::world::IntoExit;
 use crate::{FindingKind, NodeId, World, guard};
@@ -163,8 +163,8 @@ impl World {
     /// `main` is the async function under `#[tokio::main]`, or the whole `main` function. It is called again
     /// at every restart. The process ends when it returns.
     ///
-    /// An async `main` runs on tokio's multi-thread runtime with one worker, so its tasks do not overlap. To run them in
-    /// parallel, set the story's `workers` or the variable `TOKIO_WORKER_THREADS` to 2 or more.
+    /// An async `main` runs on tokio's multi-thread runtime with 1 to 4 workers, as the seed draws. The story's
+    /// `workers` or the environment variable `TOKIO_WORKER_THREADS` fixes that number.
     ///
     /// ```standalone_crate
     /// use std::time::Duration;
@@ -281,7 +281,7 @@ impl World {
             std::panic::panic_any(NEEDS_FORK);
         }
         guard::trial::abandon();
-        if let Some(count) = with_world(|world| world.workers.count) {
+        if let Some(count) = guard::unguarded(|| with_world(WorldState::workers_of_process)) {
             options.set_default(workers::VARIABLE, count.to_string());
         }
         let command_line = options.command_line(name);

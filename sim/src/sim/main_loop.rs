@@ -111,7 +111,7 @@ fn step(
             executor::dispose(node, (killed, None));
         }
     }
-    end_step(context)
+    end_step(context, false)
 }
 
 /// Polls the test. Returns whether the run continues.
@@ -128,13 +128,14 @@ fn step_of_test(
     if poll.is_pending() {
         context.executor.borrow_mut().put_back(TaskKey::MAIN, None, &context.wait);
     }
-    end_step(context) && poll.is_pending()
+    end_step(context, poll.is_ready()) && poll.is_pending()
 }
 
 /// Calls the watchers that are due. Returns whether the run continues.
 #[inline(always)]
-fn end_step(context: &ThreadContext) -> bool {
-    if context.watchers_due.get() {
+fn end_step(context: &ThreadContext, is_last: bool) -> bool {
+    if context.watchers_due.get() && !context.preemption.get().is_some_and(|it| (it.defers_watchers)(is_last))
+    {
         statics::restore(context);
         world::run_watchers(context);
     }

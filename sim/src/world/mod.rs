@@ -141,7 +141,8 @@ impl World {
     /// `check` must neither wait nor change anything. With a watcher, a [`search`](crate::schedule::search)
     /// treats all steps as dependent.
     ///
-    /// A node may hold a lock between its steps, so use `try_lock`, and skip the check if that fails.
+    /// A node may hold a lock between its steps, so use `try_lock`, and skip the check if that fails. While a thread of
+    /// a linked process is preempted, the check is put off, by at most 50 ms.
     #[track_caller]
     pub fn watch(self, name: impl Into<String>, check: impl Fn() -> Result<(), String> + 'static) {
         add_watcher(Watcher {

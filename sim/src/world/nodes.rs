@@ -254,8 +254,8 @@ impl World {
 
     fn set_paused(self, node: NodeId, paused: bool) {
         // A preempted thread may hold a lock that the test or another node needs during the pause.
-        if paused && let Some(end_preemptions) = CONTEXT.with(|context| context.end_preemptions.get()) {
-            end_preemptions(node);
+        if paused && let Some(hooks) = CONTEXT.with(|context| context.preemption.get()) {
+            (hooks.end)(node);
         }
         CONTEXT.with(|context| {
             let world = &mut *context.world.borrow_mut();

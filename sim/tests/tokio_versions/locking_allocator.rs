@@ -2,7 +2,7 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
 use std::alloc::{GlobalAlloc, Layout, System};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use stormglass_sim::{Seed, Sim, guard};
@@ -26,23 +26,39 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting(Mutex::new(0));
 
+/// Returns the first finding of a run in which two tasks add to a counter, and allocate in between.
+fn finding(seed: u64, is_atomic: bool) -> String {
+    let add = move |count: Arc<Mutex<u64>>| async move {
+        for _ in 0..50 {
+            let mut guard = count.lock().unwrap();
+            let seen = std::hint::black_box(Box::new(*guard));
+            if !is_atomic {
+                drop(guard);
+                guard = count.lock().unwrap();
+            }
+            *guard = *seen + 1;
+        }
+    };
+    let main = move || async move {
+        let count = Arc::new(Mutex::new(0));
+        for task in [(); 2].map(|()| tokio::spawn(add(count.clone()))) {
+            task.await.unwrap();
+        }
+        assert_eq!(*count.lock().unwrap(), 100, "RACE");
+    };
+    let text = guard::in_fork(Duration::from_secs(5), || {
+        let mut sim = Sim::new(Seed(seed));
+        let outcome = sim.run(|world| async move { world.wait(world.process("server", main)).await });
+        assert_eq!(sim.missing_points(), None);
+        outcome.findings.first().map(ToString::to_string).unwrap_or_default().into()
+    });
+    String::from_utf8(text.unwrap()).unwrap()
+}
+
 #[test]
-fn the_run_ends_and_names_its_missing_points() {
+fn races_are_found_and_correct_runs_end() {
+    assert!((1..=20).any(|seed| finding(seed, false).contains("RACE")));
     for seed in 1..=20 {
-        let text = guard::in_fork(Duration::from_secs(5), || {
-            let mut sim = Sim::new(Seed(seed));
-            sim.set_workers(2);
-            let outcome = sim.run(|world| async move {
-                let server = world.process("server", || async {
-                    for _ in 0..100 {
-                        tokio::spawn(async { vec![0_u8; 100] }).await.unwrap();
-                    }
-                });
-                world.wait(server).await
-            });
-            assert!(outcome.findings.is_empty(), "{:?}", outcome.findings);
-            sim.missing_points().unwrap_or_default().into()
-        });
-        assert!(String::from_utf8(text.unwrap()).unwrap().contains("the global allocator"));
+        assert_eq!(finding(seed, true), "", "seed {seed}");
     }
 }

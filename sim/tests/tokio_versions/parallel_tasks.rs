@@ -1,6 +1,8 @@
 //! Tests that parallel tasks find races, and leave correct programs alone.
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
+mod correct;
+mod primitives;
 mod races;
 
 use std::backtrace::Backtrace;
@@ -23,7 +25,9 @@ fn run(seed: u64, config: Config, workers: Option<usize>, test: impl AsyncFnOnce
     let text = guard::in_fork(Duration::from_secs(60), || {
         let mut sim = Sim::with(Seed(seed), config);
         sim.without_backtraces();
-        if let Some(count) = workers { sim.set_workers(count); }
+        if let Some(count) = workers {
+            sim.set_workers(count);
+        }
         let outcome = sim.run(|world| test(world));
         assert_eq!(sim.missing_points(), None);
         let verdict = outcome.findings.first().map_or("holds".to_owned(), ToString::to_string);
@@ -55,10 +59,10 @@ fn with_clients<F: Future<Output = ()> + 'static>(server: fn() -> F) -> impl Asy
 }
 
 fn finds_only_the_race(racy: impl AsyncFn(World) + Copy, fixed: impl AsyncFn(World) + Copy) {
-    let seed = first_race(100, TWO_WORKERS, racy).expect("some seed has the race");
-    let traced = run(seed, Config { trace: true, ..Config::default() }, TWO_WORKERS, racy);
-    assert_eq!(traced, run(seed, Config::default(), TWO_WORKERS, racy));
-    assert_eq!(first_race(20, TWO_WORKERS, fixed), None);
+    let seed = first_race(200, None, racy).expect("some seed has the race");
+    let traced = run(seed, Config { trace: true, ..Config::default() }, None, racy);
+    assert_eq!(traced, run(seed, Config::default(), None, racy));
+    assert_eq!(first_race(20, None, fixed), None);
 }
 
 #[test]
@@ -111,7 +115,7 @@ fn a_ready_future_stays_ready() {
 }
 
 #[test]
-fn only_the_settings_and_the_variable_turn_the_points_on() {
+fn only_one_worker_turns_preemption_off() {
     let own_runtime = |variable: Option<&'static str>| {
         async move |world: World| {
             let options =
@@ -122,7 +126,7 @@ fn only_the_settings_and_the_variable_turn_the_points_on() {
                 .await;
         }
     };
-    assert_eq!(first_race(20, None, alone(counter::<false>)), None);
+    assert_eq!(first_race(20, Some(1), alone(counter::<false>)), None);
     assert_eq!(first_race(20, Some(1), own_runtime(None)), None);
     assert_eq!(first_race(20, TWO_WORKERS, own_runtime(Some("1"))), None);
     assert!(first_race(20, None, own_runtime(Some("2"))).is_some());

@@ -85,7 +85,8 @@ impl FailureJob<'_> {
         };
         let (page, excerpt) = (write_page(), excerpt_of_trace(&outcome, summary, trace).unwrap_or_default());
         let is_proved = matches!(&shrunk, Some(Ok(shrunk)) if shrunk.needs_its_faults);
-        let advice = if is_proved { crate::report::needed_fault_lines(&outcome) } else { Vec::new() };
+        let mut advice = if is_proved { crate::report::needed_fault_lines(&outcome) } else { Vec::new() };
+        advice.extend(shrunk.iter().flatten().filter_map(|shrunk| shrunk.stall_line()));
         let shrunk = shrunk.map(|shrunk| shrunk.map(|it| (it.after, it.minimal)));
         Ok(HandledFailure { outcome, shrunk, advice, finding, excerpt, page })
     }

@@ -165,7 +165,7 @@ fn serial_tasks_note(tally: &StoryTally) -> Option<String> {
         return None;
     }
     let note = format!(
-        "not tested: races between tokio's tasks {} of {}, because each ran until it waited. Set `workers = 2` to let them overlap",
+        "not tested: races between tokio's tasks {} of {}, because each ran until it waited. They overlap only in a runtime with several workers",
         first_that_fit("on ", &nodes, WIDTH / 2),
         tally.story
     );

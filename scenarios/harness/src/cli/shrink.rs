@@ -323,6 +323,7 @@ impl ShrinkCommand {
             lines.extend([format!("before:  {before}"), format!("after:   {after}")]);
         }
         lines.push(conclusion(shrunk, is_costly));
+        lines.extend(shrunk.stall_line());
         lines.extend(on_ext4.map(|it| it.to_string()));
         let proved = shrunk.finding.expected.as_ref().filter(|_| shrunk.needs_its_faults);
         lines.extend(proved.into_iter().flat_map(report::needed_fault_lines));

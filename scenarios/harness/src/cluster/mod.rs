@@ -85,7 +85,7 @@ pub struct Remote;
 ///     }
 /// }
 ///
-/// // In a test, this function has the attribute `#[stormglass::story(workers = 2)]`.
+/// // In a test, this function has the attribute `#[stormglass::story]`.
 /// async fn clients_see_one_copy(stage: Stage) {
 ///     let cluster = stage.cluster().processes("n", 3, serve);
 ///     cluster.run(Workload::kv(), client).await;

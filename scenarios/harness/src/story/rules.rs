@@ -58,11 +58,10 @@ impl Story {
         self
     }
 
-    /// Gives tokio this many worker threads in each linked process, by setting `TOKIO_WORKER_THREADS` there.
+    /// Fixes the number of CPUs and of tokio's worker threads in each linked process.
     ///
-    /// With two or more, tasks run in parallel: a worker may stall for up to 4 ms at a lock or between two polls, while
-    /// the others continue. This finds races between tasks, which stay hidden with the default of one worker. With 1, the
-    /// tasks do not overlap even in a runtime that the program builds with more workers.
+    /// By default each seed draws from 1 to 4. With two or more, tasks and threads are preempted at their atomic operations.
+    /// With 1 they are not, even in a runtime that the program builds with more workers.
     ///
     /// # Panics
     /// If `count` is 0.

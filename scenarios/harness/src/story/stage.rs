@@ -27,7 +27,7 @@ use crate::weather::conditions::Condition;
 /// # async fn serve() {}
 /// # async fn next_number() -> std::io::Result<u64> { Ok(1) }
 ///
-/// // In a test, this function has the attribute `#[stormglass::story(workers = 2)]`.
+/// // In a test, this function has the attribute `#[stormglass::story]`.
 /// async fn numbers_only_grow(stage: Stage) {
 ///     let server = stage.world().process("server", serve);
 ///     let client = stage.client("client", async {

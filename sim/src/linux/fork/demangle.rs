@@ -1,7 +1,7 @@
 //! The paths of static variables and functions, from the names of their symbols.
 
 /// Returns the path of a static variable or a function of Rust, in either mangling scheme; `None` for other symbols.
-pub(super) fn path(symbol: &str) -> Option<String> {
+pub(crate) fn path(symbol: &str) -> Option<String> {
     let demangled = rustc_demangle::try_demangle(symbol).ok()?;
     let (with_hash, path) = (demangled.to_string(), format!("{demangled:#}"));
     // Only the hash tells a symbol of the legacy scheme from one of C++. The optimiser adds suffixes such as `.0`.

@@ -1,8 +1,7 @@
-//! What the file of this program says about its functions and static variables: their names, and the values at its start.
+//! What the file of this program says about its static variables: their names, and the values at its start.
 //!
 //! It is read before the first fork, so that a seed does not pay for it.
 
-use std::collections::BTreeMap;
 use std::ffi::{CStr, c_int, c_void};
 use std::fs::File;
 use std::io;
@@ -114,6 +113,11 @@ fn loaded() -> dl_phdr_info {
     }
 }
 
+/// Returns the number that the loader has added to the addresses in this program's file.
+pub(crate) fn load_address() -> usize {
+    loaded().dlpi_addr as usize
+}
+
 /// Returns the address of the running thread's thread-local variables.
 pub(super) fn thread_local_block() -> usize {
     loaded().dlpi_tls_data as usize
@@ -131,7 +135,7 @@ fn find_logger() -> io::Result<bool> {
     const METHOD: [&[u8]; 2] = [b"$log..Log$GT$3log", b"3log3Log3log"];
     const KNOWN: [&str; 3] = ["NopLogger", "GlobalLogger", "stormglass_sim"];
     let (mut has_own, mut has_other) = (false, false);
-    SymbolTable::open()?.names_with(&METHOD, |_, name| {
+    SymbolTable::open()?.names_with(&METHOD, |name| {
         let is_known = KNOWN.iter().any(|known| name.contains(known));
         has_own |= is_known;
         has_other |= !is_known;
@@ -139,45 +143,9 @@ fn find_logger() -> io::Result<bool> {
     Ok(has_other || !has_own)
 }
 
-/// A function of this program.
-pub(crate) struct Function {
-    /// The path without angle brackets, which the two manglings of Rust set differently.
-    pub(crate) path: String,
-    pub(crate) code: Range<usize>,
-}
-
-/// Returns the functions of tokio, std and `parking_lot` among which parallel tasks find their hooks, and those of std's
-/// backtraces. Returns `None` if this program has no symbols.
-pub(crate) fn runtime_functions() -> Option<&'static [Function]> {
-    /// Parts of their symbols, in both manglings of Rust.
-    const PARTS: [&[u8]; 4] = [b"TaskIdGuard", b"batch_semaphore", b"_slow", b"9backtrace"];
-    static FUNCTIONS: OnceLock<Option<Vec<Function>>> = OnceLock::new();
-    FUNCTIONS.get_or_init(|| crate::guard::unguarded(|| functions_with(&PARTS).ok())).as_deref()
-}
-
-/// Returns the Rust functions whose symbols contain one of these parts, in the order of their addresses.
-fn functions_with(parts: &[&[u8]]) -> io::Result<Vec<Function>> {
-    let table = SymbolTable::open()?;
-    let mut paths = BTreeMap::new();
-    table.names_with(parts, |offset, name| paths.extend(demangle::path(name).map(|path| (offset, path))))?;
-    let base = loaded().dlpi_addr as usize;
-    let mut by_address = BTreeMap::new();
-    records(&table.file, table.symbols.sh_offset.get(LE), table.symbols.sh_size.get(LE), |it: Sym64<LE>| {
-        if it.st_type() == elf::STT_FUNC
-            && let Some(path) = paths.get(&it.st_name.get(LE).into())
-        {
-            let start = base + it.st_value.get(LE) as usize;
-            let code = start..start + it.st_size.get(LE) as usize;
-            by_address.insert(start, Function { path: path.replace(['<', '>'], ""), code });
-        }
-    })?;
-    Ok(by_address.into_values().collect())
-}
-
-/// The sections of this program's file that have its symbols and their names.
+/// The section of this program's file that has the names of its symbols.
 struct SymbolTable {
     file: File,
-    symbols: SectionHeader64<LE>,
     names: SectionHeader64<LE>,
 }
 
@@ -190,11 +158,11 @@ impl SymbolTable {
             .find(|it| it.sh_type.get(LE) == elf::SHT_SYMTAB)
             .ok_or(io::ErrorKind::NotFound)?;
         let names = *sections.get(symbols.sh_link.get(LE) as usize).ok_or(io::ErrorKind::InvalidData)?;
-        Ok(SymbolTable { file, symbols, names })
+        Ok(SymbolTable { file, names })
     }
 
-    /// Calls `each` with the offset and the text of every name that contains one of the `parts`.
-    fn names_with(&self, parts: &[&[u8]], mut each: impl FnMut(u64, &str)) -> io::Result<()> {
+    /// Calls `each` with every name that contains one of the `parts`.
+    fn names_with(&self, parts: &[&[u8]], mut each: impl FnMut(&str)) -> io::Result<()> {
         let (mut buffer, mut done) = (vec![0; 1 << 16], 0);
         while done < self.names.sh_size.get(LE) {
             buffer.truncate((self.names.sh_size.get(LE) - done) as usize);
@@ -205,7 +173,7 @@ impl SymbolTable {
                 while let Some(found) = search(&whole[end..], part).map(|index| end + index) {
                     let start = memrchr(0, &whole[..found]).map_or(0, |zero| zero + 1);
                     end = memchr(0, &whole[found..]).map_or(whole.len(), |length| found + length);
-                    each(done + start as u64, &String::from_utf8_lossy(&whole[start..end]));
+                    each(&String::from_utf8_lossy(&whole[start..end]));
                 }
             }
             done += whole.len() as u64;
@@ -215,7 +183,7 @@ impl SymbolTable {
 }
 
 /// Searches the symbol names, of which a test has megabytes. libc is faster only if this program is not optimised.
-fn search(bytes: &[u8], part: &[u8]) -> Option<usize> {
+pub(crate) fn search(bytes: &[u8], part: &[u8]) -> Option<usize> {
     if cfg!(is_optimised) {
         return memchr::memmem::find(bytes, part);
     }
@@ -234,7 +202,7 @@ fn sections(file: &File) -> io::Result<(FileHeader64<LE>, Vec<SectionHeader64<LE
 }
 
 fn read() -> io::Result<Symbols> {
-    let (file, base) = (File::open("/proc/self/exe")?, loaded().dlpi_addr as usize);
+    let (file, base) = (File::open("/proc/self/exe")?, load_address());
     let (header, sections) = sections(&file)?;
     let section = |index: usize| sections.get(index).ok_or(io::ErrorKind::InvalidData);
 

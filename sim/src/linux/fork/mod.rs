@@ -4,7 +4,7 @@
 //! fork of this process starts each world with the same memory, and ends with all of it.
 #![expect(unsafe_code, reason = "forks are created and watched with system calls")]
 
-mod demangle;
+pub(crate) mod demangle;
 pub(crate) mod executable;
 pub(crate) mod llvm_profile;
 mod locks;
@@ -135,7 +135,7 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
 fn prepare() {
     prepare_trials();
     may_have_logger();
-    executable::runtime_functions();
+    crate::linux::linked::find_points();
 }
 
 /// Does the part of that work which runs without processes need.

@@ -1,17 +1,19 @@
-//! Intercepts queries about the machine, so that a node sees one CPU and its own name as the
-//! hostname.
+//! Intercepts queries about the machine, so that a node sees its own CPUs, and its name as the hostname.
 
 use std::ffi::{c_char, c_int, c_long};
 use std::slice;
 
 use libc::{cpu_set_t, pid_t, size_t, utsname};
 
+use super::process::process;
 use super::{fail, interpose, unguarded, world};
 use crate::linux::syscall::RELEASE;
 
-/// The number of CPUs that nodes see. A larger one would be capped by the host's cgroup limits, which
-/// std reads, and so differ between machines.
-const PROCESSORS: c_long = 1;
+/// Returns the number of CPUs of the running node. A native node has one: a larger number would be capped by the host's
+/// cgroup limits, which std reads, and so differ between machines.
+fn processors() -> u32 {
+    process().map_or(1, |calls| unguarded(calls.processors))
+}
 
 interpose! {
     fn sched_getaffinity(process: pid_t, size: size_t, set: *mut cpu_set_t) -> c_int, absent fail(libc::ENOSYS);
@@ -25,13 +27,14 @@ interpose! {
             slice::from_raw_parts_mut(set.cast::<u8>(), size)
         };
         // The first bit of the set is in its first byte, because all covered machines are little-endian.
-        mask[0] = 1;
+        let bits = u64::MAX >> (64 - processors());
+        mask.iter_mut().zip(bits.to_le_bytes()).for_each(|(to, from)| *to = from);
         0
     };
 
     fn sysconf(name: c_int) -> c_long, absent fail(libc::EINVAL).into();
     if let Some(_hooks) =
-        world().filter(|_| matches!(name, libc::_SC_NPROCESSORS_ONLN | libc::_SC_NPROCESSORS_CONF)) => PROCESSORS;
+        world().filter(|_| matches!(name, libc::_SC_NPROCESSORS_ONLN | libc::_SC_NPROCESSORS_CONF)) => processors().into();
 
     fn gethostname(name: *mut c_char, size: size_t) -> c_int, absent fail(libc::ENOSYS);
     if let Some(hooks) = world() => {

@@ -28,6 +28,8 @@ pub(crate) struct ProcessCalls {
     pub(crate) monotonic_now: fn() -> Option<u64>,
     /// Called before a clock is read. May advance virtual time.
     pub(crate) before_clock: fn(),
+    /// Returns the number of CPUs, from 1 to 64.
+    pub(crate) processors: fn() -> u32,
     /// `getaddrinfo`
     pub(crate) look_up: unsafe fn(*const c_char, *const c_char, *const addrinfo, *mut *mut addrinfo) -> c_int,
     /// `pthread_create`, which is the first argument.

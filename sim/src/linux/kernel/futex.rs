@@ -68,6 +68,11 @@ impl Futexes {
         woken as i64
     }
 
+    /// Returns whether a thread has been woken, and has not continued yet.
+    pub(crate) fn has_woken(&self) -> bool {
+        !self.woken.borrow().is_empty()
+    }
+
     /// Wakes every thread. Linux may do that at any time, so each checks its word again.
     pub(crate) fn wake_all(&self) {
         for sleeper in self.sleepers.take() {

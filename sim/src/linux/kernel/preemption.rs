@@ -1,6 +1,6 @@
 //! Preemption: when a thread loses its turn although it does not wait.
 //!
-//! A build by `stormglass cargo` has a *point* before each atomic operation. After a random number of points a thread makes a
+//! A linked process, and an executable that `stormglass cargo` has built, has *points* at its atomic operations. After a random number of points a thread makes a
 //! *switch*: it yields, or it stalls for a while, so that others get far ahead. Each switch is one decision of the thread's own
 //! stream, with the calm value "none". The distances are no decisions, so that removing one switch leaves the others in place.
 
@@ -13,7 +13,7 @@ use super::clock::pass;
 use super::failure::{Result, errno};
 use crate::engine::trace::code;
 use crate::engine::{WorldState, with_world};
-use crate::model::random::{DecisionKind, StreamId, StreamName, name_hash};
+use crate::model::random::{DecisionKind, Overrides, StreamId, StreamName, name_hash};
 use crate::schedule::strategy::{Dice, Schedule};
 use crate::{NodeId, task};
 
@@ -23,25 +23,28 @@ pub(super) const POINTS_PASSED: c_int = 0x5347_5031;
 /// The points and the fruitless calls at one instant after which a thread lets time pass, since it may be spinning.
 const BUSY_POINTS: u64 = 1000;
 const BUSY_CALLS: u64 = 200;
-/// The virtual time of those points. A thread that does nothing else gets as much again after every [`BUSY_ROUNDS`], up to
-/// [`BUSY_MOST`], so that a timeout ends its livelock within seconds.
-const BUSY_TIME: Duration = Duration::from_micros(50);
-const BUSY_ROUNDS: u32 = 100;
-const BUSY_MOST: Duration = Duration::from_millis(4);
+/// The points that take the place of [`BUSY_POINTS`] while nothing suggests that a thread spins. Ordinary work has thousands.
+const FIRST_BUSY_POINTS: u64 = 100 * BUSY_POINTS;
+/// The virtual time of [`BUSY_POINTS`], which is about what they take on Linux.
+const BUSY_TIME: Duration = Duration::from_micros(10);
+/// After this many rounds without a rest, that time doubles with every [`DOUBLING_ROUNDS`], up to [`BUSY_MOST`]. So a timeout
+/// ends a livelock within seconds.
+const STEADY_ROUNDS: u32 = 10_000;
+const DOUBLING_ROUNDS: u32 = 500;
+const BUSY_MOST: Duration = Duration::from_millis(500);
 /// The nanoseconds of waiting that make up for being busy once.
-const REST: u64 = 250_000;
+const REST: u64 = 50_000;
 
-/// All stalls of a run together take at most this many nanoseconds, and a quarter of its time.
-const STALL_ALLOWANCE: u64 = 250_000_000;
+/// The stalls of a run take at most this many nanoseconds at once, and beyond that a quarter of its time. So they delay work
+/// by less than 25 ms within any 50 ms.
+const STALL_BURST: u64 = 10_000_000;
+const STALL_SHARE: u64 = 4;
 
-/// The nanoseconds of a stall beyond the allowance, or under a fair schedule. The others still run until they wait.
-const SHORTEST_STALL: u64 = 1000;
+/// The nanoseconds of a stall beyond that allowance, or under a fair schedule. The others still run until they wait.
+const SHORTEST_STALL: u64 = Overrides::SHORTEST_STALL;
 
 /// The number of a thread's decisions after which its distances begin to grow, so that long runs stay cheap.
 const DENSE_DECISIONS: u64 = 32;
-
-/// The distances suit atomic operations. A point of a thread that has them only at locks and polls stands for this many.
-const SPARSE_POINT: u64 = 8;
 
 /// How the threads of a run are preempted. It only depends on the seed. `docs/internals/processes.md` has the reasons.
 struct Policy {
@@ -54,7 +57,7 @@ struct Policy {
 impl Policy {
     fn of(world: &WorldState) -> Policy {
         let mut dice = Dice::new(world.chance.hash_key());
-        Policy { distance_bits: 2 + dice.below(7) as u32, stalls: 1 + dice.below(4) }
+        Policy { distance_bits: 3 + dice.below(7) as u32, stalls: 1 + dice.below(4) }
     }
 
     /// Returns the points before the decision that has these bits, and this many before it.
@@ -77,7 +80,7 @@ const YIELD: u64 = 1;
 pub(crate) enum Switch {
     Yield,
     Stall(Duration),
-    /// It has passed many points at one instant, or yields after an earlier switch. This is no decision.
+    /// It has passed many points at one instant. This is no decision.
     Busy(Duration),
 }
 
@@ -87,6 +90,10 @@ impl Switch {
             Switch::Yield => 0,
             Switch::Stall(duration) | Switch::Busy(duration) => duration.as_nanos() as u64,
         }
+    }
+
+    pub(crate) fn is_long_stall(self) -> bool {
+        matches!(self, Switch::Stall(_)) && self.nanos() > SHORTEST_STALL
     }
 
     pub(crate) fn record(self, world: &mut WorldState, node: NodeId, tid: libc::pid_t) {
@@ -126,13 +133,10 @@ pub(crate) struct Pace {
     /// `None` before the first point.
     stream: Cell<Option<StreamId>>,
     decisions: Cell<u64>,
-    /// Whether the thread has points only at locks and polls.
-    pub(crate) is_sparse: Cell<bool>,
     /// The points until the next decision.
     distance: Cell<u64>,
-    /// The points that the thread may pass without asking, and how many of them are left.
+    /// The points that the thread may pass without asking.
     granted: Cell<u64>,
-    left: Cell<u64>,
     points: AtOnce,
     /// How often it was busy, less its rests.
     busy_rounds: Cell<u32>,
@@ -142,53 +146,62 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Counts a point. Returns whether it is the last one that was granted.
-    #[inline]
-    pub(crate) fn pass_point(&self) -> bool {
-        self.left.set(self.left.get().saturating_sub(1));
-        self.left.get() == 0
+    /// Returns the number of points after which the thread must call [`renew`](Self::renew).
+    pub(crate) fn granted(&self) -> u64 {
+        self.granted.get()
     }
 
-    pub(crate) fn points_until_decision(&self) -> u64 {
-        self.distance.get() - self.granted.get() + self.left.get()
-    }
-
-    /// Grants more points. Returns the switch that is due first.
-    pub(crate) fn renew(&self, node: NodeId, tid: libc::pid_t) -> Option<Switch> {
+    /// Grants more points. Returns the switch that is due first. A thread that is not `parallel` only lets time pass when busy.
+    pub(crate) fn renew(&self, node: NodeId, tid: libc::pid_t, is_parallel: bool) -> Option<Switch> {
         with_world(|world| {
-            let (policy, passed) = (Policy::of(world), self.granted.get());
-            let is_first = self.stream.get().is_none();
-            let stream = self.stream.get().unwrap_or_else(|| open(world, node));
-            self.stream.set(Some(stream));
-            self.distance.set(self.distance.get() - passed);
-            let mut switch = None;
-            if self.distance.get() == 0 {
-                if !is_first {
-                    self.decisions.update(|count| count + 1);
-                    switch = decide(world, stream, &policy);
-                }
-                let distance = policy.distance(world.chance.ahead(stream), self.decisions.get());
-                let distance = if self.is_sparse.get() { distance.div_ceil(SPARSE_POINT) } else { distance };
-                self.distance.set(if world.schedule == Schedule::Fifo { u64::MAX } else { distance });
-            }
-            self.granted.set(self.distance.get().min(BUSY_POINTS));
-            self.left.set(self.granted.get());
+            let passed = self.granted.replace(BUSY_POINTS);
+            let switch = if is_parallel { self.decide_if_due(world, node, passed) } else { None };
             if let Some(switch) = switch {
                 switch.record(world, node, tid);
             }
-            let is_stall = matches!(switch, Some(Switch::Stall(_)));
-            let is_busy = self.points.reaches(BUSY_POINTS, passed, world.now) && !is_stall;
             let rests = world.now.saturating_sub(self.continues_at.get()) / REST;
             self.busy_rounds.update(|rounds| rounds.saturating_sub(rests.try_into().unwrap_or(u32::MAX)));
-            let switch = if is_busy { Some(self.busy()) } else { switch };
+            let may_spin = self.busy_rounds.get() > 0 || world.now < world.stalls.last_end;
+            let is_busy = self.points.reaches(
+                if may_spin { BUSY_POINTS } else { FIRST_BUSY_POINTS },
+                passed,
+                world.now,
+            );
+            let is_stall = matches!(switch, Some(Switch::Stall(_)));
+            let switch = if is_busy && !is_stall { Some(self.busy(world, node)) } else { switch };
             self.continues_at.set(world.now + switch.map_or(0, Switch::nanos));
             switch
         })
     }
 
-    fn busy(&self) -> Switch {
+    fn decide_if_due(&self, world: &mut WorldState, node: NodeId, passed: u64) -> Option<Switch> {
+        let is_first = self.stream.get().is_none();
+        let stream = self.stream.get().unwrap_or_else(|| open(world, node));
+        self.stream.set(Some(stream));
+        self.distance.update(|distance| distance.saturating_sub(passed));
+        let mut switch = None;
+        if self.distance.get() == 0 {
+            let policy = Policy::of(world);
+            if !is_first {
+                self.decisions.update(|count| count + 1);
+                switch = decide(world, stream, &policy);
+            }
+            let distance = policy.distance(world.chance.ahead(stream), self.decisions.get());
+            self.distance.set(if world.schedule == Schedule::Fifo { u64::MAX } else { distance });
+        }
+        self.granted.set(self.distance.get().min(BUSY_POINTS));
+        switch
+    }
+
+    fn busy(&self, world: &mut WorldState, node: NodeId) -> Switch {
         self.busy_rounds.update(|rounds| rounds.saturating_add(1));
-        Switch::Busy((BUSY_TIME * (1 + self.busy_rounds.get() / BUSY_ROUNDS)).min(BUSY_MOST))
+        let excess = self.busy_rounds.get().saturating_sub(STEADY_ROUNDS);
+        if excess == 1 {
+            world.stalls.has_spinning_thread = true;
+            let name = world.node_name(node).to_owned();
+            world.executables.report.throttled.insert(name);
+        }
+        Switch::Busy((BUSY_TIME * (1 << (excess / DOUBLING_ROUNDS).min(20))).min(BUSY_MOST))
     }
 }
 
@@ -201,7 +214,8 @@ fn open(world: &mut WorldState, node: NodeId) -> StreamId {
 }
 
 fn decide(world: &mut WorldState, stream: StreamId, policy: &Policy) -> Option<Switch> {
-    let allowance = (STALL_ALLOWANCE + world.now / 4).saturating_sub(world.stalls.total);
+    let charged_until = world.stalls.charged_until.max(world.now);
+    let allowance = STALL_BURST.saturating_sub((charged_until - world.now) / STALL_SHARE);
     let most = if world.stalls.have_ended { SHORTEST_STALL } else { allowance.max(SHORTEST_STALL) };
     let draw = |bits| Some(policy.switch(bits)).filter(|nanos| *nanos <= most).unwrap_or(SHORTEST_STALL);
     match world.chance.decide(stream, DecisionKind::Below, 0, draw).min(most) {
@@ -209,6 +223,10 @@ fn decide(world: &mut WorldState, stream: StreamId, policy: &Policy) -> Option<S
         YIELD => Some(Switch::Yield),
         nanos => {
             world.stalls.total += nanos;
+            world.stalls.last_end = world.stalls.last_end.max(world.now + nanos);
+            if nanos <= allowance {
+                world.stalls.charged_until = charged_until + STALL_SHARE * nanos;
+            }
             Some(Switch::Stall(Duration::from_nanos(nanos)))
         }
     }
@@ -222,7 +240,7 @@ impl Caller<'_> {
             return errno(libc::EINVAL);
         }
         let pace = &self.thread.pace;
-        if let Some(switch) = pace.renew(self.process.node, self.thread.tid) {
+        if let Some(switch) = pace.renew(self.process.node, self.thread.tid, true) {
             switch.happen().await;
         }
         Ok(pace.granted.get() as i64)

@@ -29,10 +29,21 @@ impl Thread {
     }
 }
 
+impl super::Kernel {
+    pub(crate) fn processors(&self) -> u32 {
+        self.programs.processors.get().max(1)
+    }
+
+    /// Sets the number of CPUs that linked processes have.
+    pub(crate) fn set_processors(&self, count: usize) {
+        self.programs.processors.set(count.min(64) as u32);
+    }
+}
+
 impl Caller<'_> {
     /// Returns the number of CPUs that the node reports, at most 64.
     pub(crate) fn processors(&self) -> u32 {
-        self.kernel.programs.processors.get().max(1)
+        self.kernel.processors()
     }
 
     fn all_processors(&self) -> u64 {

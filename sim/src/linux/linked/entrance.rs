@@ -9,14 +9,15 @@ use std::task::{Context, Poll, Waker};
 
 use super::memory::OwnMemory;
 use super::parked::{self, ThreadData};
+use super::points::Goal;
 use super::statics::Statics;
 use super::thread::Thread;
 use super::waiting::{answer, answer_at_once, wait};
-use super::{LINKED, faults, life, names, parallel, points, thread};
+use super::{LINKED, faults, life, names, points, thread};
 use crate::NodeId;
 use crate::engine::with_world;
 use crate::engine::{CONTEXT, events};
-use crate::guard::{is_inside, progress, unguarded};
+use crate::guard::{progress, unguarded};
 use crate::linux::fork::FAULTS;
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
 use crate::linux::interpose::refuse_confined;
@@ -33,6 +34,9 @@ pub(super) fn install() {
             if kernel::is_spinning() {
                 answer(|| wait(LINKED.kernel.let_time_pass()));
             }
+        },
+        processors: || {
+            if is_linked(thread::current().running.process.node) { LINKED.kernel.processors() } else { 1 }
         },
         look_up: |host, service, hints, found| {
             // SAFETY: the program has passed these to `getaddrinfo`, which has the same conditions.
@@ -138,7 +142,8 @@ unsafe fn system_call(call: &Call) -> Option<c_long> {
         None => enter(),
     };
     if is_futex_wake(call) && result.is_some_and(|woken| woken > 0) {
-        parallel::after_wake_up();
+        // The woken thread may get ahead, also before code without atomic operations.
+        points::point();
     }
     result
 }
@@ -163,10 +168,13 @@ unsafe fn enter_kernel(call: &Call) -> Option<c_long> {
     let answered = as_number(answer_at_once(|| {
         let own = thread::current();
         if !FOR_MEMORY.contains(&call.number) {
-            own.await_turn();
+            own.await_turn(Some(call));
         }
+        let outer = own.points.call.replace(Some(call.number));
         // SAFETY: the pointers in the call are valid for it, as this function requires.
-        unsafe { as_caller(own, |caller| make(caller, call)) }
+        let result = unsafe { as_caller(own, |caller| make(caller, call)) };
+        own.points.call.set(outer);
+        result
     }));
     if !FOR_MEMORY.contains(&call.number) {
         // Linux makes this call, which may change more than memory.
@@ -279,8 +287,16 @@ unsafe fn from_outside(call: Call) -> Option<c_long> {
         return (woken > 0).then_some(woken);
     }
     let waits = matches!(operation as c_int & 0x7f, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET);
-    if call.number == libc::SYS_futex && waits && is_inside() && points::run_on(|_| true) {
-        return Some(-c_long::from(libc::EAGAIN));
+    if call.number == libc::SYS_futex && waits {
+        let has_changed = match ThreadData::of(&call) {
+            // SAFETY: the data comes from this call.
+            Some(data) => unsafe { parked::wait_outside(data) },
+            None => {
+                points::run_on(Goal::Futex { address: first as usize, value: count as u32 }, |_| true)
+                    == Some(true)
+            }
+        };
+        return has_changed.then_some(-c_long::from(libc::EAGAIN));
     }
     if (first as c_int) < kernel::FIRST || !WITH_DESCRIPTOR.contains(&call.number) {
         return None;

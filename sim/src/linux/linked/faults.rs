@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use libc::{siginfo_t, ucontext_t};
 
-use super::arch::{leave_wild_call, stack_pointer};
+use super::arch::{leave_stub, leave_wild_call, stack_pointer};
 use super::place;
 use super::thread::{self, Thread};
 use crate::engine::lifecycle::{self, StopKind};
@@ -62,6 +62,8 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
         // SAFETY: Linux has saved this state for the handler, and the thread is never resumed.
         unsafe { leave_wild_call(&mut (*context.cast::<ucontext_t>()).uc_mcontext, address) };
     }
+    // SAFETY: Linux has saved this state for the handler, and the thread is never resumed.
+    unguarded(|| leave_stub(unsafe { &mut (*context.cast::<ucontext_t>()).uc_mcontext }));
     unguarded(|| match signal {
         // Its backtrace would have many thousand calls.
         libc::SIGSEGV if address.abs_diff(stack) < NEAR => {

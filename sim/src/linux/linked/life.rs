@@ -11,7 +11,6 @@ use std::task::{Context, Poll};
 use tokio::runtime::Handle;
 
 use super::blocks::Blocks;
-use super::parallel::ParallelTasks;
 use super::statics::{Initial, Statics};
 use super::thread::{Thread, Turns};
 use super::waiting::answer;
@@ -40,8 +39,10 @@ pub(super) struct Running {
     pub(super) logs: logs::OfProcess,
     /// The thread that was preempted last, until the trace says where another one has continued.
     pub(super) last_switch: Cell<Option<libc::pid_t>>,
-    /// It is set once the process has started a runtime whose tasks may overlap.
-    pub(super) parallel: OnceCell<ParallelTasks>,
+    /// Whether its threads are preempted. It then has several.
+    pub(super) is_parallel: Cell<bool>,
+    /// Whether it has ended or crashed, and its threads have stopped.
+    pub(super) is_released: Cell<bool>,
     start: u64,
 }
 
@@ -63,7 +64,8 @@ impl Running {
             blocks: Blocks::new(),
             logs: logs::OfProcess::default(),
             last_switch: Cell::new(None),
-            parallel: OnceCell::new(),
+            is_parallel: Cell::new(false),
+            is_released: Cell::new(false),
             start: starts(node),
         });
         LINKED.processes.borrow_mut().insert(node, running.clone());
@@ -77,9 +79,14 @@ impl Running {
         known.unwrap_or_else(|| Running::new(node, Vec::new(), Statics::default()))
     }
 
+    pub(super) fn is_up(&self) -> bool {
+        with_world(|world| world.nodes[self.process.node.index()].life == NodeStatus::Up)
+    }
+
     /// Closes the files of a process that has ended or crashed.
     pub(super) fn release(&self) {
         points::run_on_before_stop(|thread| std::ptr::eq(&*thread.running, self));
+        self.is_released.set(true);
         LINKED.parked.forget(self);
         if let Some(mapped) = self.blocks.take_total() {
             let threads = LINKED.threads.borrow();
@@ -105,6 +112,8 @@ fn starts(node: NodeId) -> u64 {
 #[track_caller]
 pub(crate) fn add_process(name: &str, command_line: Vec<u8>, main: AnyMain) -> NodeId {
     super::install();
+    // Libraries start as many threads as there are CPUs.
+    LINKED.kernel.set_processors(with_world(|world| world.workers.count).unwrap_or(1));
     world::add_node(name, None, Some(Rc::new(move |node| start(node, command_line.clone(), main.clone()))))
 }
 

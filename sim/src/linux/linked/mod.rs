@@ -1,8 +1,8 @@
 //! Processes that are linked into the test: their threads, their static variables, and their way into the [kernel](crate::linux::kernel).
 //!
 //! [`thread`] makes threads take turns, [`waiting`] lets one wait for any future of the simulator, and [`life`] starts and ends
-//! processes. [`entrance`] passes system calls to the kernel. [`points`] preempts threads, [`parallel`]
-//! adds points for the tasks of tokio, and [`faults`] reports threads that abort.
+//! processes. [`entrance`] passes system calls to the kernel. [`points`] preempts threads, and
+//! [`faults`] reports threads that abort.
 //! `calls/` has the functions of libc that do more than one of those.
 #![expect(unsafe_code, reason = "threads share the state of a world, and calls of libc pass pointers")]
 
@@ -19,7 +19,6 @@ mod hosted;
 mod life;
 mod memory;
 mod names;
-mod parallel;
 mod parked;
 mod place;
 mod points;
@@ -35,6 +34,7 @@ mod waiting;
 
 pub(crate) use hosted::on_threads;
 pub(crate) use life::add_process;
+pub(crate) use points::find_points;
 pub use points::point;
 pub(crate) use thread::stacks;
 
@@ -55,13 +55,11 @@ struct Linked {
     /// The latest process of each node.
     processes: RefCell<BTreeMap<NodeId, Rc<Running>>>,
     threads: RefCell<BTreeMap<libc::pthread_t, &'static Thread>>,
-    /// The threads that wait at a preemption point.
-    preempted: RefCell<Vec<&'static Thread>>,
+    preemption: points::Preemption,
     parked: parked::Parked,
     retained: retained::Retained,
-    /// Whether the program was built with preemption points.
-    has_points: Cell<bool>,
-    hooks: OnceCell<&'static parallel::Hooks>,
+    /// Why the program has no preemption points.
+    missing_points: Cell<Option<&'static str>>,
     /// Why the last look-up of a name failed.
     unknown_name: RefCell<Option<String>>,
     /// The static variables with which processes start: those at the creation of the first one.
@@ -79,11 +77,10 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         kernel: Kernel::default(),
         processes: RefCell::default(),
         threads: RefCell::default(),
-        preempted: RefCell::default(),
+        preemption: points::Preemption::default(),
         parked: parked::Parked::default(),
         retained: retained::Retained::new(),
-        has_points: Cell::new(false),
-        hooks: OnceCell::new(),
+        missing_points: Cell::new(None),
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
         statics_in_place: InPlace::default(),
@@ -96,7 +93,8 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
 
 /// Prepares a fork server, so that its runs with processes can reuse a fork.
 pub fn prepare_fork_server() {
-    parallel::prepare();
+    // A run repeats this attempt if it has failed, and reports why.
+    _ = arch::place_points();
     spare::prepare();
 }
 

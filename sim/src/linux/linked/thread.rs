@@ -19,11 +19,11 @@ use tokio::runtime::Handle;
 use super::entrance::as_caller;
 use super::faults::Fatal;
 use super::life::{Running, STACK};
-use super::points::Points;
+use super::points::{self, Points};
 use super::spare::{self, Spare};
 use super::turn::Turn;
 use super::waiting::wait;
-use super::{LINKED, parallel, parked};
+use super::{LINKED, parked};
 use crate::NodeId;
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::waits::Stack;
@@ -154,6 +154,11 @@ impl Thread {
         }
     }
 
+    /// Returns its task, while it waits.
+    pub(super) fn paused_task(&self) -> Option<TaskKey> {
+        self.paused.get()
+    }
+
     pub(super) fn has_ended(&self) -> bool {
         self.turn.has_ended()
     }
@@ -189,7 +194,7 @@ impl Shared<Thread> {
         LINKED.threads.borrow_mut().insert(unsafe { libc::pthread_self() }, self);
         self.note_continuation();
         enter();
-        self.running.logs.begin_thread(LINKED.has_points.get() || self.points.are_hooked.get());
+        self.running.logs.begin_thread(self.running.is_parallel.get());
     }
 }
 
@@ -240,6 +245,7 @@ pub(super) fn pause() {
     }
     thread.running.logs.continue_thread();
     thread.note_continuation();
+    thread.resume_points();
 }
 
 /// Returns the stacks of the threads that wait, between runs. Each gets a turn in which it only reads its stack. Without
@@ -313,10 +319,11 @@ impl Future for Turns {
             CONTEXT.with(|context| context.foreign_statics.set(None));
             LINKED.statics_in_place.replace(Some(&thread.running.statics));
             let ended = thread.run();
+            thread.wake_idle_worker();
             parked::wake_missed();
             CONTEXT.with(|context| context.foreign_statics.set(Some(&STATICS_HOOKS)));
             progress::end();
-            if ended || thread.has_fatal() || thread.points.has_sightings() {
+            if ended || thread.has_fatal() || thread.has_sightings() {
                 // Reading symbols fills a static cache, and a task that ends runs destructors.
                 CONTEXT.with(statics::restore);
                 thread.trace_sightings();
@@ -367,8 +374,7 @@ pub(super) unsafe fn create(
     // SAFETY: the caller's own attributes.
     let thread =
         Thread::new(current().running.clone(), Some(current()), unsafe { spare::take_for(attributes) });
-    thread.points.are_on.set(true);
-    parallel::on_new_thread(current(), thread);
+    points::on_new_thread(current(), thread);
     let start = Box::into_raw(Box::new(Start { thread, main, argument }));
     // SAFETY: the caller's own arguments, and a function that takes over `start`.
     let code = unsafe {
@@ -449,6 +455,7 @@ unsafe extern "C" fn round_ends(_: *mut c_void) {
         unsafe { libc::pthread_setspecific(key, std::ptr::dangling_mut::<c_void>()) };
         return;
     }
+    try_current().inspect(|thread| thread.end_points());
     Carrier::leave();
     if let Some(thread) = CURRENT.replace(None) {
         thread.turn.end();

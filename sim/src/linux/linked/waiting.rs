@@ -40,7 +40,7 @@ impl Blocking for thread::Thread {
 pub(super) fn answer<R>(f: impl FnOnce() -> R) -> R {
     answer_at_once(|| {
         if let Some(thread) = thread::try_current() {
-            thread.await_turn();
+            thread.await_turn(None);
         }
         f()
     })

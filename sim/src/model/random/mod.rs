@@ -240,6 +240,11 @@ impl Chance {
         self.cause = cause;
     }
 
+    /// Returns whether overrides say at which points threads switch, as those of a shrunk run do.
+    pub(crate) fn has_chosen_switches(&self) -> bool {
+        self.overrides.points.keys().any(|stream| stream.starts_with(Overrides::SWITCHES))
+    }
+
     pub(crate) fn has_redrawn(&self) -> bool {
         self.redrawn > 0
     }

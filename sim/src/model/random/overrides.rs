@@ -69,6 +69,14 @@ impl Overrides {
     #[doc(hidden)]
     pub const SWITCHES: &str = "switches";
 
+    /// The value of a preemption that only lets the other threads run until they wait. A larger one is a longer stall.
+    #[doc(hidden)]
+    pub const SHORTEST_STALL: u64 = 1000;
+
+    /// The stream from which a seed draws the number of tokio's workers.
+    #[doc(hidden)]
+    pub const WORKERS: &str = "world/workers";
+
     /// Returns whether the decisions of a stream are calm unless they are set.
     #[doc(hidden)]
     pub fn calms(&self, stream: &str) -> bool {

@@ -10,12 +10,15 @@ mod ddmin;
 mod goal;
 mod part;
 mod passes;
+mod preemptions;
 mod search;
 mod shorter_run;
 mod stalls;
 mod storm;
 #[cfg(test)]
 mod tests;
+
+use std::time::Duration;
 
 use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers};
 use crate::support::CommandError;
@@ -61,6 +64,8 @@ pub(crate) struct ShrinkResult {
     pub(crate) minimal: Minimality,
     /// Whether no fault can be removed, and no disk error replaced by a crash.
     pub(crate) needs_its_faults: bool,
+    /// The longest stall of a linked process without which the failure does not occur.
+    needed_stall: Option<Duration>,
     /// The limit that has ended the search, if one has.
     pub(crate) ended_by: Option<ExhaustedBudget>,
     /// How often runs similar to the shrunk one reproduce its failure, measured with the rest of the budget.
@@ -75,6 +80,18 @@ pub(crate) struct OtherFailure {
 }
 
 impl ShrinkResult {
+    /// Says that the failure needs a thread to stall, if it does, and how a story rules that out.
+    pub(crate) fn stall_line(&self) -> Option<String> {
+        self.needed_stall.map(|stall| {
+            format!(
+                "The failure needs a thread to stall for {}, as on a busy machine. If the test may assume that this \
+                 never happens, begin it with `stage.use_fair_schedule();`, or without a stage with \
+                 `stormglass::use_fair_schedule();`.",
+                stormglass_sim::text::span(stall)
+            )
+        })
+    }
+
     /// Describes the faults and operations that the failure needs. Returns `None` if the faults may not be minimal.
     pub(crate) fn summary(&self) -> Option<String> {
         (self.minimal >= Minimality::Faults).then(|| self.after.to_string())

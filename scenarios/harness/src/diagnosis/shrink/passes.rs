@@ -33,6 +33,8 @@ type ShrinkPass = fn(&mut Shrinker<'_>) -> PassResult;
 const COSTLY_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(1.0)];
 const CHEAP_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(0.5)];
 
+const ONE_WORKER: &[ShrinkPass] = &[|shrinker| shrinker.try_one_worker()];
+
 const PLAIN_CRASHES: &[ShrinkPass] = &[|shrinker| shrinker.replace_by_crashes()];
 
 /// Gives fixed times to the faults that wait for a number of writes, so that removing operations does not move them.
@@ -64,6 +66,7 @@ const THOROUGH: &[ShrinkPass] = &[
     calm_everything,
     |shrinker| shrinker.note_minimal(Minimality::Everything),
     use_reserve,
+    |shrinker| shrinker.shorten_stalls(),
 ];
 
 pub(super) fn search(
@@ -73,8 +76,10 @@ pub(super) fn search(
 ) -> Result<ShrinkResult, CommandError> {
     let passes = match cost {
         CandidateCost::High => [COSTLY_STORM, PLAIN_CRASHES, COARSE].concat(),
-        CandidateCost::HighAtFirst => [CHEAP_STORM, PLAIN_CRASHES, FIXED_TIMES, COARSE, THOROUGH].concat(),
-        CandidateCost::Low => [CHEAP_STORM, PLAIN_CRASHES, FIXED_TIMES, THOROUGH].concat(),
+        CandidateCost::HighAtFirst => {
+            [ONE_WORKER, CHEAP_STORM, PLAIN_CRASHES, FIXED_TIMES, COARSE, THOROUGH].concat()
+        }
+        CandidateCost::Low => [ONE_WORKER, CHEAP_STORM, PLAIN_CRASHES, FIXED_TIMES, THOROUGH].concat(),
     };
     let mut shrinker = Shrinker::new(candidates, progress)?;
     // If the run draws its decisions again from some point, turn them into overrides, which passes can remove.

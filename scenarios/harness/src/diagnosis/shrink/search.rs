@@ -4,6 +4,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use stormglass_sim::chance::{Decision, Overrides};
 
@@ -43,6 +44,8 @@ pub(super) struct Shrinker<'a> {
     pub(super) minimal: Minimality,
     /// Whether a crash was tried in place of each disk error.
     pub(super) has_tried_crashes: bool,
+    /// See [`Shrinker::shorten_stalls`].
+    pub(super) needed_stall: Option<Duration>,
     /// The most faults that an otherwise minimal run may have.
     pub(super) max_faults: usize,
     /// The operations of the original run. They limit the result, since a cluster with fewer faults completes more.
@@ -71,6 +74,7 @@ impl<'a> Shrinker<'a> {
             all_overridden: false,
             minimal: Minimality::Nothing,
             has_tried_crashes: false,
+            needed_stall: None,
             mildest: None,
         };
         shrinker.remember();
@@ -110,6 +114,7 @@ impl<'a> Shrinker<'a> {
             runs: self.candidates.runs(),
             minimal: self.minimal,
             needs_its_faults: self.has_tried_crashes && self.minimal >= Minimality::Faults,
+            needed_stall: self.needed_stall,
             ended_by: None,
             baseline: Reproduction::default(),
             other: None,

@@ -12,11 +12,10 @@ use super::search::{PassResult, Shrinker, calm_streams_of, pin};
 
 impl Shrinker<'_> {
     pub(super) fn remove_stalls(&mut self) -> PassResult {
-        // Only executables draw a speed. A linked process has one stream for all its preemptions.
-        let has_executables = self.decisions.iter().any(|decision| decision.stream.starts_with("speed/"));
         // A stall is a decision of a stream `switches/…`.
         let mut stalls = self.active_decisions(is_preemption);
-        if !has_executables || stalls.is_empty() || !self.overrides.redraws.is_empty() {
+        // A thread of a linked process has one stream for all its preemptions.
+        if !self.has_executables() || stalls.is_empty() || !self.overrides.redraws.is_empty() {
             return Ok(());
         }
         let mut base = self.overrides.clone();

@@ -6,6 +6,7 @@
 //!
 //! A lock may share its word with other data. A needless wake-up is harmless, since the thread checks the lock again.
 
+mod table;
 mod thread_data;
 
 use std::cell::RefCell;
@@ -15,10 +16,12 @@ use parking_lot_core::{DEFAULT_UNPARK_TOKEN, unpark_all};
 
 use super::LINKED;
 use super::life::Running;
+use super::points::{self, Goal};
 use super::statics::Statics;
 use super::thread::{self, Thread};
-use super::waiting::{answer, answer_at_once};
+use super::waiting::answer_at_once;
 use crate::engine::CONTEXT;
+use crate::guard;
 use crate::linux::kernel::Key;
 pub(super) use thread_data::{ThreadData, install};
 
@@ -86,14 +89,42 @@ pub(super) unsafe fn wait(data: ThreadData, call: impl FnOnce() -> Option<c_long
     let parked = &LINKED.parked;
     answer_at_once(|| parked.0.borrow_mut().push(Waiter { thread, data, word: first.word }));
     CONTEXT.with(|context| context.wake_missed.set(Some(wake_missed)));
-    // A thread that runs out of turn stops here, and may miss its wake-up before it makes the call.
-    let result = if answer(|| parked.position(thread)).is_some() { call() } else { Some(0) };
-    let listed = answer(|| parked.position(thread).map(|index| parked.0.borrow_mut().remove(index)));
-    if listed.is_none()
-        && let Some(lock) = lock()
-    {
-        // SAFETY: this token hands over no lock, so each woken thread acquires its lock by itself.
-        unsafe { unpark_all(lock.key, DEFAULT_UNPARK_TOKEN) };
+    let result = call();
+    if answer_at_once(|| parked.position(thread).map(|index| parked.0.borrow_mut().remove(index))).is_none() {
+        // SAFETY: the thread is still in its call.
+        unsafe { unpark(data) };
     }
     result
+}
+
+/// Does the same for code that cannot wait, by letting preempted threads run on. Returns whether it may try its lock again.
+///
+/// # Safety
+/// `data` must come from a futex call of the running code.
+pub(super) unsafe fn wait_outside(data: ThreadData) -> bool {
+    // SAFETY: the code is in its call until this function returns.
+    unsafe {
+        let goal = data.lock().map(|lock| Goal::Parked { data, word: lock.word });
+        let has_changed = goal.is_some_and(|goal| points::run_on(goal, |_| true) == Some(true));
+        if has_changed {
+            unpark(data);
+        }
+        has_changed
+    }
+}
+
+/// Ends the wait of the running thread, unless that has happened. It gets no lock, and so acquires its lock by itself.
+///
+/// # Safety
+/// The thread must be in the call from which `data` comes.
+unsafe fn unpark(data: ThreadData) {
+    // SAFETY: by this function's contract. This token hands over no lock.
+    unsafe {
+        if let Some(lock) = data.lock() {
+            unpark_all(lock.key, DEFAULT_UNPARK_TOKEN);
+        }
+        if data.lock().is_some() {
+            guard::unguarded(|| table::unpark(data));
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Reads the thread-local data in which `parking_lot_core` 0.9 records what a thread waits for.
+//! Reads the thread-local data in which `parking_lot_core` 0.9 and 0.10 record what a thread waits for.
 
 use std::cell::Cell;
 use std::ffi::{c_int, c_void};
@@ -21,8 +21,8 @@ const PARKED: u32 = 1;
 struct Layout {
     futex: u32,
     key: usize,
-    _next: usize,
-    _unpark_token: usize,
+    next: usize,
+    unpark_token: usize,
     _park_token: usize,
     _has_timeout: u8,
 }
@@ -32,10 +32,10 @@ struct Layout {
 pub(in crate::linux::linked) struct ThreadData(usize);
 
 /// The lock or condition variable for which a thread waits.
-pub(super) struct Lock {
+pub(in crate::linux::linked) struct Lock {
     pub(super) key: usize,
     /// The aligned word that contains the key. A mutex has only one byte, and an `RwLock` also uses its second byte as a key.
-    pub(super) word: usize,
+    pub(in crate::linux::linked) word: usize,
 }
 
 impl ThreadData {
@@ -57,6 +57,27 @@ impl ThreadData {
         is_mapped(unsafe { load(start + offset_of!(Layout, key)) }).then_some(ThreadData(start))
     }
 
+    pub(super) fn address(self) -> usize {
+        self.0
+    }
+
+    /// Returns the link from the data at an address to the next thread in its queue.
+    pub(super) fn next_of(address: usize) -> *mut usize {
+        (address + offset_of!(Layout, next)) as *mut usize
+    }
+
+    /// Ends the thread's wait with the token that hands over no lock.
+    ///
+    /// # Safety
+    /// The thread must be parked, and in no queue.
+    pub(super) unsafe fn mark_unparked(self) {
+        // SAFETY: two fields of the data, which the crate changes in the same way.
+        unsafe {
+            ((self.0 + offset_of!(Layout, unpark_token)) as *mut usize).write(0);
+            (self.futex() as *mut u32).write(0);
+        }
+    }
+
     pub(super) fn futex(self) -> u64 {
         (self.0 + offset_of!(Layout, futex)) as u64
     }
@@ -65,7 +86,7 @@ impl ThreadData {
     ///
     /// # Safety
     /// The thread must still be in the call from which this value comes.
-    pub(super) unsafe fn lock(self) -> Option<Lock> {
+    pub(in crate::linux::linked) unsafe fn lock(self) -> Option<Lock> {
         // SAFETY: the thread has not ended, and borrows its lock while it is parked. No other thread runs.
         unsafe {
             let key = load(self.0 + offset_of!(Layout, key));
@@ -81,7 +102,7 @@ thread_local! {
 }
 
 /// Returns whether a key is an address. Other users of `parking_lot_core` may choose any number.
-fn is_mapped(key: usize) -> bool {
+pub(super) fn is_mapped(key: usize) -> bool {
     let is_mapped = MAPPED_KEY.get() == Some(key)
         || guard::unguarded(|| {
             let page = key & !(page_size() as usize - 1);

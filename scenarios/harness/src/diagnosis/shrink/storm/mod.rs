@@ -30,6 +30,11 @@ const ROUND: usize = 16;
 /// The number of seeds with which faults are tried at fixed times.
 const TIMED_SEEDS: usize = 12;
 
+/// The number of seeds with which the same faults are tried under other overrides.
+const SIMILAR_SEEDS: usize = 24;
+/// The part of the budget that these may use.
+const SIMILAR_SHARE: f64 = 0.2;
+
 /// The number of times and seeds with which a crash is tried in place of another fault.
 const CRASH_VARIANTS: usize = 8;
 
@@ -101,6 +106,22 @@ impl Shrinker<'_> {
             found.is_some()
         })?;
         found.map_or(Ok(()), |run| self.switch_to(&run.record))
+    }
+
+    /// Tries the same faults under several seeds with changed overrides, since the change moves all events of the run.
+    pub(super) fn try_similar_storms(&mut self, change: fn(Overrides) -> Overrides) -> PassResult {
+        let Some(current) = self.current_storm() else { return Ok(()) };
+        let changed = |request: RunRequest| RunRequest { overrides: change(request.overrides), ..request };
+        let requests: Vec<_> = (0..SIMILAR_SEEDS).map(|seed| changed(current.with_seed(seed))).collect();
+        let (goal, mut found) = (self.candidates.goal(), None);
+        self.candidates.first_accepted(&requests, SIMILAR_SHARE, &mut |record| {
+            found = FailingStorm::new(record).filter(|run| run.has(&goal));
+            found.is_some()
+        })?;
+        let Some(run) = found else { return Ok(()) };
+        self.max_faults = self.max_faults.max(run.size.faults());
+        self.max_operations = self.max_operations.max(run.size.operations);
+        self.switch_to(&run.record)
     }
 
     /// Tries a plain crash in place of each kind of fault that a report could advise to leave out. A disk error often

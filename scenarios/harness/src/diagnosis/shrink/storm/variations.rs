@@ -91,9 +91,13 @@ impl FailingStorm {
         })
     }
 
+    pub(super) fn with_seed(&self, seed: usize) -> RunRequest {
+        self.with_steps(self.steps.clone(), seed)
+    }
+
     /// Returns a run whose steps wait for their recorded times instead of a number of acknowledged writes.
     pub(super) fn at_fixed_times(&self, seed: usize) -> RunRequest {
-        without_waits_for_writes(self.with_steps(self.steps.clone(), seed))
+        without_waits_for_writes(self.with_seed(seed))
     }
 
     /// Returns a run with crashes in place of the faults of one kind. Even variants crash where such a fault began, and

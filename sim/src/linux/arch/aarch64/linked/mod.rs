@@ -6,7 +6,6 @@ use std::arch::naked_asm;
 use std::ffi::CStr;
 use std::ops::Range;
 
-use super::parallel::{Hook, Patch};
 use super::swap::SwapBlocks;
 use crate::linux::interpose::arch::code::{add_near, branch};
 
@@ -19,16 +18,14 @@ pub(super) fn block_swapper() -> Option<SwapBlocks> {
     None
 }
 
-/// Returns `None`, because functions are redirected only on x86-64.
-pub(super) fn detour(
-    _code: &[u8],
-    _start: usize,
-    _slot_index: usize,
-    _number: u8,
-    _hook: Hook,
-) -> Option<[Patch; 2]> {
-    None
+/// Does nothing, because only the code of x86-64 is rewritten.
+pub(super) fn find_points(_has_compiled_points: bool) {}
+
+pub(super) fn place_points() -> Result<(), &'static str> {
+    Err("an ordinary build has them only on x86-64")
 }
+
+pub(super) fn leave_stub(_: &mut libc::mcontext_t) {}
 
 /// Returns a word of memory, whatever its type is.
 ///

@@ -1,15 +1,15 @@
 //! What linked processes need of x86-64.
 
+mod atomics;
 mod counter;
-mod detour;
 mod swap;
 pub(super) mod switch;
 
 use std::ffi::CStr;
 use std::ops::Range;
 
+pub(super) use self::atomics::{find_points, leave_stub, place_points};
 pub(super) use self::counter::trap_counter;
-pub(super) use self::detour::detour;
 pub(super) use self::swap::block_swapper;
 
 /// Returns a word of memory, whatever its type is.

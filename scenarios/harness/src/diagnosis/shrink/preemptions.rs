@@ -1,0 +1,58 @@
+//! The passes of the shrinker for the preemptions of linked processes: none at all, and none that lets time pass.
+
+use std::time::Duration;
+
+use stormglass_sim::chance::{Decision, Overrides};
+
+use super::part::is_preemption;
+use super::search::{PassResult, Shrinker};
+
+/// With more preemptions, shortening one changes so much of the run that a pass would show nothing.
+const FEW_PREEMPTIONS: usize = 16;
+
+impl Shrinker<'_> {
+    /// Returns whether the run has executables, since only they draw a speed.
+    pub(super) fn has_executables(&self) -> bool {
+        self.decisions.iter().any(|decision| decision.stream.starts_with("speed/"))
+    }
+
+    /// Tries the run with one worker and without preemptions. Most failures need neither, and all later candidates
+    /// are then cheaper and have fewer decisions.
+    pub(super) fn try_one_worker(&mut self) -> PassResult {
+        if self.has_executables() || self.active_decisions(is_preemption).is_empty() {
+            return Ok(());
+        }
+        if self.adopt(with_one_worker(self.overrides.clone()))? {
+            return Ok(());
+        }
+        self.try_similar_storms(with_one_worker)
+    }
+
+    /// Replaces each stall by one that only lets the other threads run, and notes the longest that the failure needs.
+    pub(super) fn shorten_stalls(&mut self) -> PassResult {
+        let preemptions = self.active_decisions(is_preemption);
+        if self.has_executables() || preemptions.len() > FEW_PREEMPTIONS || !self.overrides.redraws.is_empty()
+        {
+            return Ok(());
+        }
+        let is_long = |stall: &Decision| is_preemption(stall) && stall.value > Overrides::SHORTEST_STALL;
+        for stall in self.active_decisions(is_long) {
+            let mut overrides = self.overrides.clone();
+            overrides.set(stall.stream, stall.index, Overrides::SHORTEST_STALL);
+            self.adopt(overrides)?;
+        }
+        if !self.candidates.is_exhausted() {
+            let longest = self.active_decisions(is_long).iter().map(|stall| stall.value).max();
+            self.needed_stall = longest.map(Duration::from_nanos);
+        }
+        Ok(())
+    }
+}
+
+/// The number of workers is no decision if the story fixes it, so the preemptions are turned off as well.
+fn with_one_worker(mut overrides: Overrides) -> Overrides {
+    overrides.points.retain(|stream, _| stream != Overrides::WORKERS && !stream.starts_with("switches/"));
+    overrides.calm(Overrides::WORKERS);
+    overrides.calm(Overrides::SWITCHES);
+    overrides
+}

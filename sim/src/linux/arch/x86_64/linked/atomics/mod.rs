@@ -1,0 +1,81 @@
+//! Gives this program a preemption point before and after each of its atomic operations, without building it again.
+//!
+//! [`functions`] selects the code that gets points, and [`sites`] finds the operations in it. [`rewrite`] replaces each by
+//! a jump to a *stub*, which calls the [`routines`] that count points. The search happens once, before the first fork, and
+//! each fork that runs processes only writes the jumps.
+
+mod functions;
+mod image;
+mod line_table;
+mod rewrite;
+mod routines;
+mod sites;
+
+use std::fs::OpenOptions;
+use std::os::unix::fs::FileExt;
+use std::sync::OnceLock;
+
+use self::functions::{Functions, Treatment};
+use self::image::Image;
+use self::rewrite::{Patches, Rewriter};
+use self::sites::Finder;
+use crate::guard;
+
+/// The changes of this program's code, or why there are none.
+type Plan = Result<Patches, &'static str>;
+
+static PLAN: OnceLock<Plan> = OnceLock::new();
+
+/// Finds the atomic operations of this program and writes their stubs. This changes no existing code.
+pub(in crate::linux::linked) fn find_points(has_compiled_points: bool) {
+    PLAN.get_or_init(|| guard::unguarded(|| plan(has_compiled_points)));
+}
+
+fn plan(has_compiled_points: bool) -> Plan {
+    routines::prepare().ok_or("this CPU lacks the instruction `xsave`")?;
+    let image = Image::of_this_program().ok_or("the file of this program cannot be read")?;
+    let functions = Functions::of(&image).ok_or("this program has no symbols; build it without `strip`")?;
+    let mut rewriter =
+        Rewriter::near(&image).ok_or("there is no free memory near the code of this program")?;
+    for (code, treatment) in functions.special() {
+        match treatment {
+            Treatment::Allocator => rewriter.mute(&image, code),
+            Treatment::HandOver => rewriter.set_second_argument(&image, code),
+        }
+    }
+    if !has_compiled_points {
+        let finder = Finder::new(&image, &functions);
+        for function in functions.all().filter(|it| finder.may_have_sites(it) && functions.gets_points(it)) {
+            if let Some(body) = finder.decode(function) {
+                rewriter.add_points(&body);
+            }
+        }
+    }
+    rewriter.finish().ok_or("this host does not let a program create code")
+}
+
+/// Writes the jumps into the code of this fork, in which no other thread may run.
+///
+/// # Errors
+/// Why the program has no points.
+pub(in crate::linux::linked) fn place_points() -> Result<(), &'static str> {
+    const FORBIDDEN: &str = "this host does not let a program change its code through /proc/self/mem";
+    let patches = PLAN.get().expect("every fork is prepared").as_ref().map_err(|why| *why)?;
+    // A fork server has written them for all its forks. The last one tells, since all are written at once.
+    if patches.jumps.last().is_none_or(|patch| patch.is_in_place()) {
+        return Ok(());
+    }
+    let memory = OpenOptions::new().write(true).open("/proc/self/mem").or(Err(FORBIDDEN))?;
+    let write = |patch: &rewrite::Patch| memory.write_all_at(&patch.bytes, patch.address as u64);
+    patches.jumps.iter().try_for_each(write).or(Err(FORBIDDEN))
+}
+
+/// Moves the state of a thread that has faulted in a stub to the original instruction, where it can be unwound.
+pub(in crate::linux::linked) fn leave_stub(state: &mut libc::mcontext_t) {
+    let address = &mut state.gregs[libc::REG_RIP as usize];
+    if let Some(Ok(patches)) = PLAN.get()
+        && let Some(origin) = patches.origin_of(*address as usize)
+    {
+        *address = origin as i64;
+    }
+}

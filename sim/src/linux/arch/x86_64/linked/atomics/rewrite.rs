@@ -1,0 +1,356 @@
+//! Writes the stubs, and the jumps that lead to them.
+//!
+//! A jump has five bytes, and most atomic instructions have fewer. So it replaces a *window* of neighbouring instructions,
+//! which the stub executes in their place. No other code may jump into a window.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
+
+use super::image::Image;
+use super::routines::{self, RED_ZONE};
+use super::sites::{Body, Site};
+use crate::linux::syscall::page_size;
+
+const JUMP_SIZE: usize = 5;
+const JUMP: [u8; 1] = [0xe9];
+const CALL: [u8; 1] = [0xe8];
+const LEA_R11: [u8; 3] = [0x4c, 0x8d, 0x1d];
+const LEA_RSP: [u8; 4] = [0x48, 0x8d, 0xa4, 0x24];
+const LONG_NOP: [u8; 3] = [0x0f, 0x1f, 0x80];
+const TRAP: u8 = 0xcc;
+
+/// The address space for stubs, of which a program needs about a fiftieth of its own code.
+const STUBS_SIZE: usize = 16 << 20;
+
+/// New bytes for a place in the code of this program.
+pub(super) struct Patch {
+    pub(super) address: usize,
+    pub(super) bytes: Vec<u8>,
+}
+
+impl Patch {
+    fn at(address: usize) -> Patch {
+        Patch { address, bytes: Vec::new() }
+    }
+
+    fn end(&self) -> usize {
+        self.address + self.bytes.len()
+    }
+
+    /// Adds an instruction that ends with the distance to `target`.
+    fn add_relative(&mut self, opcode: &[u8], target: usize) {
+        self.bytes.extend_from_slice(opcode);
+        self.bytes.extend_from_slice(&distance(self.end() + 4, target));
+    }
+
+    pub(super) fn is_in_place(&self) -> bool {
+        // SAFETY: a patch lies within the code of this program.
+        unsafe { std::slice::from_raw_parts(self.address as *const u8, self.bytes.len()) == self.bytes }
+    }
+}
+
+fn distance(from: usize, to: usize) -> [u8; 4] {
+    i32::try_from(to.wrapping_sub(from).cast_signed()).expect("the stubs are near the program").to_le_bytes()
+}
+
+pub(super) struct Patches {
+    pub(super) jumps: Vec<Patch>,
+    /// The address of each moved instruction in its stub, in ascending order, and its original address.
+    moved: Vec<(usize, usize)>,
+}
+
+impl Patches {
+    pub(super) fn origin_of(&self, address: usize) -> Option<usize> {
+        Some(self.moved[self.moved.binary_search_by_key(&address, |(copy, _)| *copy).ok()?].1)
+    }
+}
+
+pub(super) struct Rewriter {
+    stubs: Patch,
+    patches: Patches,
+    /// The stub through which each operation that is a function is called.
+    callers: BTreeMap<usize, usize>,
+    /// The addresses of the functions that are rewritten. The linker may have given one several names.
+    done: BTreeSet<usize>,
+}
+
+impl Rewriter {
+    /// Reserves memory for stubs that a jump can reach. The heap begins after the program, so it is either below the
+    /// program or far above it.
+    pub(super) fn near(image: &Image) -> Option<Rewriter> {
+        let start = image.text.start & !(page_size() as usize - 1);
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE;
+        let reserve = |address: &usize| {
+            // SAFETY: asks for new memory, and replaces none.
+            unsafe {
+                libc::mmap(*address as *mut _, STUBS_SIZE, libc::PROT_NONE, flags, -1, 0).addr() == *address
+            }
+        };
+        let below = (1..32).filter_map(|step| start.checked_sub(step * STUBS_SIZE));
+        let above = (96..112).map(|step| start + step * STUBS_SIZE);
+        below.chain(above).find(reserve).map(Rewriter::at)
+    }
+
+    fn at(address: usize) -> Rewriter {
+        let patches = Patches { jumps: Vec::new(), moved: Vec::new() };
+        Rewriter { stubs: Patch::at(address), patches, callers: BTreeMap::new(), done: BTreeSet::new() }
+    }
+
+    /// Makes the stubs executable, and returns the rest of their address space.
+    pub(super) fn finish(self) -> Option<Patches> {
+        let (start, bytes) = (self.stubs.address as *mut u8, &self.stubs.bytes);
+        let size = bytes.len().next_multiple_of(page_size() as usize);
+        // SAFETY: all of this concerns the memory that `near` has reserved, which no code uses yet.
+        unsafe {
+            let protect = |access| (libc::mprotect(start.cast(), size, access) == 0).then_some(());
+            libc::munmap(start.add(size).cast(), STUBS_SIZE.checked_sub(size)?);
+            protect(libc::PROT_READ | libc::PROT_WRITE)?;
+            start.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
+            protect(libc::PROT_READ | libc::PROT_EXEC)?;
+        }
+        Some(self.patches)
+    }
+
+    /// Gives points to the sites of a function. It leaves out the rare site that has no window.
+    pub(super) fn add_points(&mut self, body: &Body<'_>) {
+        if !self.done.insert(body.instructions[0].ip() as usize) {
+            return;
+        }
+        // The first instruction that is not in a window yet.
+        let mut free = 0;
+        for &(index, site) in &body.sites {
+            let instruction = &body.instructions[index];
+            let mut patch = Patch::at(instruction.ip() as usize);
+            match site {
+                _ if index < free => continue,
+                Site::Operation => {
+                    if let Some(window) = window(body, index, free) {
+                        free = window.end;
+                        self.divert(body, window, &[]);
+                    }
+                    continue;
+                }
+                // A prefix without effect fills the sixth byte of a call through the GOT.
+                Site::Call(callee) => {
+                    let opcode = [&[0x67].repeat(instruction.len() - JUMP_SIZE)[..], &CALL].concat();
+                    patch.add_relative(&opcode, self.caller_of(callee));
+                }
+                // `mov register, [rip + distance]` becomes `lea register, [rip + distance]`.
+                Site::Address(callee) => {
+                    let &[prefix, 0x8b, operands, _, _, _, _] = body.bytes(instruction) else { continue };
+                    patch.add_relative(&[prefix, 0x8d, operands], self.caller_of(callee));
+                }
+            }
+            self.patches.jumps.push(patch);
+            free = index + 1;
+        }
+    }
+
+    fn caller_of(&mut self, callee: usize) -> usize {
+        *self.callers.entry(callee).or_insert_with(|| {
+            let start = self.stubs.end();
+            self.stubs.add_relative(&LEA_R11, callee);
+            self.stubs.add_relative(&JUMP, routines::call_between_points as *const () as usize);
+            start
+        })
+    }
+
+    /// Keeps the points from counting while a function runs.
+    pub(super) fn mute(&mut self, image: &Image, function: &Range<usize>) {
+        let mut first = Patch::at(self.stubs.end());
+        first.add_relative(&LEA_R11, first.address + LEA_R11.len() + 4 + JUMP_SIZE);
+        first.add_relative(&JUMP, routines::call_without_points as *const () as usize);
+        self.divert_start(image, function, &first.bytes);
+    }
+
+    /// Makes the second argument of a function `true`.
+    pub(super) fn set_second_argument(&mut self, image: &Image, function: &Range<usize>) {
+        // `mov esi, 1`
+        self.divert_start(image, function, &[0xbe, 1, 0, 0, 0]);
+    }
+
+    fn divert_start(&mut self, image: &Image, function: &Range<usize>, first: &[u8]) {
+        let Some(body) = Body::decode(image.code(function), function.start, &image.addresses_of(".rodata"))
+        else {
+            return;
+        };
+        let is_long_enough = |last: &Instruction| last.next_ip() as usize >= function.start + JUMP_SIZE;
+        let Some(last) = body.instructions.iter().position(is_long_enough) else { return };
+        let is_safe = |index: usize| {
+            let instruction = &body.instructions[index];
+            (index == 0 || !body.is_target(index))
+                && (is_movable(&body, index) || index == last && is_long_call(instruction))
+        };
+        if (0..=last).all(is_safe) && self.done.insert(function.start) {
+            self.divert(&body, 0..last + 1, first);
+        }
+    }
+
+    /// Replaces a window by a jump to a new stub, which begins with `first`.
+    fn divert(&mut self, body: &Body<'_>, window: Range<usize>, first: &[u8]) {
+        let end = body.instructions[window.end - 1].next_ip() as usize;
+        let mut patch = Patch::at(body.instructions[window.start].ip() as usize);
+        patch.add_relative(&JUMP, self.stubs.end());
+        patch.bytes.resize(end - patch.address, TRAP);
+        self.patches.jumps.push(patch);
+        self.stubs.bytes.extend_from_slice(first);
+        for index in window {
+            let instruction = &body.instructions[index];
+            let is_site = body.sites.binary_search_by_key(&index, |(index, _)| *index).is_ok();
+            if is_site {
+                self.add_point(instruction);
+            }
+            self.add_moved(instruction, body.bytes(instruction));
+            if is_site {
+                self.add_point(instruction);
+            }
+        }
+        self.stubs.add_relative(&JUMP, end);
+    }
+
+    fn add_point(&mut self, site: &Instruction) {
+        let stubs = &mut self.stubs;
+        stubs.bytes.extend_from_slice(&LEA_RSP);
+        stubs.bytes.extend_from_slice(&(-(RED_ZONE as i32)).to_le_bytes());
+        stubs.add_relative(&CALL, routines::pass_point as *const () as usize);
+        // A backtrace looks up the byte before a return address.
+        let to_site = distance(stubs.end(), site.ip() as usize + 1);
+        stubs.bytes.extend_from_slice(&LONG_NOP);
+        stubs.bytes.extend_from_slice(&to_site);
+        stubs.bytes.extend_from_slice(&LEA_RSP);
+        stubs.bytes.extend_from_slice(&(RED_ZONE as i32).to_le_bytes());
+    }
+
+    /// Adds an instruction that does at its new address what this one does.
+    fn add_moved(&mut self, instruction: &Instruction, bytes: &[u8]) {
+        let stubs = &mut self.stubs;
+        self.patches.moved.push((stubs.end(), instruction.ip() as usize));
+        let target = instruction.near_branch64() as usize;
+        match (instruction.mnemonic(), instruction.op0_kind(), bytes) {
+            // A call returns to its original place, since nothing can unwind through a stub.
+            (Mnemonic::Call, kind, _) => {
+                stubs.add_relative(&LEA_R11, instruction.next_ip() as usize);
+                // `push r11`
+                stubs.bytes.extend_from_slice(&[0x41, 0x53]);
+                match kind {
+                    OpKind::NearBranch64 => stubs.add_relative(&JUMP, target),
+                    _ => stubs.add_relative(&[0xff, 0x25], instruction.ip_rel_memory_address() as usize),
+                }
+            }
+            (_, OpKind::NearBranch64, [condition @ 0x70..=0x7f, _] | [0x0f, condition, ..]) => {
+                stubs.add_relative(&[0x0f, 0x80 | condition & 0xf], target);
+            }
+            (_, OpKind::NearBranch64, _) => stubs.add_relative(&JUMP, target),
+            _ if instruction.is_ip_rel_memory_operand() => {
+                let mut decoder = Decoder::new(64, bytes, DecoderOptions::NONE);
+                let decoded = decoder.decode();
+                let at = stubs.bytes.len() + decoder.get_constant_offsets(&decoded).displacement_offset();
+                stubs.bytes.extend_from_slice(bytes);
+                let distance = distance(stubs.end(), instruction.ip_rel_memory_address() as usize);
+                stubs.bytes[at..][..distance.len()].copy_from_slice(&distance);
+            }
+            _ => stubs.bytes.extend_from_slice(bytes),
+        }
+    }
+}
+
+/// Returns the shortest window around a site that begins no earlier than `free`. It prefers later instructions.
+fn window(body: &Body<'_>, site: usize, free: usize) -> Option<Range<usize>> {
+    let all = &body.instructions;
+    // A landing pad for panics is no target that the code shows, but it never follows an instruction that continues.
+    let is_joined = |second: usize| continues(&all[second - 1]) && !body.is_target(second);
+    let mut window = site..site + 1;
+    while all[window.end - 1].next_ip() - all[window.start].ip() < JUMP_SIZE as u64 {
+        if window.end < all.len() && is_joined(window.end) && is_movable(body, window.end) {
+            window.end += 1;
+        } else if window.start > free && is_joined(window.start) && is_movable(body, window.start - 1) {
+            window.start -= 1;
+        } else {
+            return None;
+        }
+    }
+    Some(window)
+}
+
+fn continues(instruction: &Instruction) -> bool {
+    !matches!(instruction.mnemonic(), Mnemonic::Jmp | Mnemonic::Ret)
+}
+
+fn is_movable(body: &Body<'_>, index: usize) -> bool {
+    let instruction = &body.instructions[index];
+    match (instruction.mnemonic(), instruction.op0_kind()) {
+        // The unwinder must be able to start at these. Padding may be followed by a landing pad.
+        (Mnemonic::Call | Mnemonic::Syscall | Mnemonic::Ud2 | Mnemonic::Int3 | Mnemonic::Nop, _) => false,
+        (_, OpKind::NearBranch64) => {
+            matches!(body.bytes(instruction), [0x70..=0x7f | 0xeb | 0xe9, ..] | [0x0f, 0x80..=0x8f, ..])
+        }
+        _ => !body.sites.iter().any(|(other, site)| *other == index && *site != Site::Operation),
+    }
+}
+
+/// Returns whether an instruction is a call that [`Rewriter::add_moved`] knows.
+fn is_long_call(instruction: &Instruction) -> bool {
+    instruction.mnemonic() == Mnemonic::Call
+        && (instruction.op0_kind() == OpKind::NearBranch64 || instruction.is_ip_rel_memory_operand())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `lock inc dword ptr [rdi]`, which has three bytes.
+    const INCREMENT: [u8; 3] = [0xf0, 0xff, 0x07];
+
+    /// Returns an address for a function, from which the routines are within reach.
+    fn start() -> usize {
+        routines::pass_point as *const () as usize
+    }
+
+    /// Gives points to the locked instructions of a function. Returns the offsets that it replaces, and what it moves.
+    fn rewritten(parts: &[&[u8]], constants: &Range<usize>) -> (Vec<(usize, usize)>, Vec<Instruction>) {
+        let code = parts.concat();
+        let mut body = Body::decode(&code, start(), constants).unwrap();
+        let locked = body.instructions.iter().enumerate().filter(|(_, it)| it.has_lock_prefix());
+        body.sites = locked.map(|(index, _)| (index, Site::Operation)).collect();
+        let mut rewriter = Rewriter::at(start() + 0x1000);
+        rewriter.add_points(&body);
+        let Rewriter { stubs, patches, .. } = rewriter;
+        let decoder = Decoder::with_ip(64, &stubs.bytes, stubs.address as u64, DecoderOptions::NONE);
+        let moved = decoder.into_iter().filter(|it| patches.origin_of(it.ip() as usize).is_some());
+        (patches.jumps.iter().map(|it| (it.address - start(), it.end() - start())).collect(), moved.collect())
+    }
+
+    #[test]
+    fn moved_instructions_keep_their_targets() {
+        // `je +1; push rax; ret`
+        let (replaced, moved) = rewritten(&[&INCREMENT, &[0x74, 1, 0x50, 0xc3]], &(0..0));
+        assert_eq!(replaced, [(0, 5)]);
+        assert_eq!((moved[1].mnemonic(), moved[1].near_branch64() as usize), (Mnemonic::Je, start() + 6));
+        // `lock add qword ptr [rip + 0x10], 7; ret`
+        let (_, moved) = rewritten(&[&[0xf0, 0x48, 0x83, 0x05, 0x10, 0, 0, 0, 7, 0xc3]], &(0..0));
+        assert_eq!((moved[0].ip_rel_memory_address() as usize, moved[0].immediate8()), (start() + 0x19, 7));
+    }
+
+    #[test]
+    fn a_window_contains_no_target_and_no_call() {
+        let (clear, calls_register) = (&[0x31, 0xc0][..], &[0xff, 0xd7][..]);
+        // `jne` leads back to the second `xor`.
+        assert_eq!(rewritten(&[clear, &INCREMENT, clear, &[0x75, 0xfc, 0xc3]], &(0..0)).0, [(0, 5)]);
+        assert_eq!(rewritten(&[clear, &INCREMENT, calls_register], &(0..0)).0, [(0, 5)]);
+        assert_eq!(rewritten(&[calls_register, &INCREMENT, calls_register], &(0..0)).0, []);
+    }
+
+    #[test]
+    fn a_window_contains_no_entry_of_a_jump_table() {
+        static TABLE: std::sync::atomic::AtomicI32 = std::sync::atomic::AtomicI32::new(0);
+        let table = TABLE.as_ptr().addr();
+        // `lea rcx, [table]; jmp rax; xor eax, eax`, then the site, and another `xor` to which the table leads.
+        let load = [&[0x48, 0x8d, 0x0d][..], &distance(start() + 7, table)].concat();
+        let code: [&[u8]; 4] = [&load, &[0xff, 0xe0, 0x31, 0xc0], &INCREMENT, &[0x31, 0xc0, 0xc3]];
+        assert_eq!(rewritten(&code, &(table..table + 4)).0, [(11, 16)]);
+        TABLE.store(i32::from_le_bytes(distance(table, start() + 14)), std::sync::atomic::Ordering::Relaxed);
+        assert_eq!(rewritten(&code, &(table..table + 4)).0, [(9, 14)]);
+    }
+}

@@ -1,0 +1,217 @@
+//! Finds the atomic operations in a function, and the instructions to which it may jump.
+
+use std::ops::Range;
+
+use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
+
+use super::functions::{Function, Functions};
+use super::image::Image;
+use super::line_table;
+
+/// An instruction that gets points.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Site {
+    /// It is an atomic operation, or the hint that a thread spins.
+    Operation,
+    /// It calls the function at this address, which is one.
+    Call(usize),
+    /// It loads the address of such a function, to call it.
+    Address(usize),
+}
+
+/// A decoded function.
+pub(super) struct Body<'a> {
+    pub(super) code: &'a [u8],
+    pub(super) instructions: Vec<Instruction>,
+    /// The sites, by the indices of their instructions in ascending order.
+    pub(super) sites: Vec<(usize, Site)>,
+    /// The addresses to which it may jump, in ascending order. `None` if that may be any.
+    targets: Option<Vec<usize>>,
+}
+
+impl<'a> Body<'a> {
+    /// Returns `None` if some of the bytes are no instructions. `constants` is the memory that may have jump tables.
+    pub(super) fn decode(code: &'a [u8], start: usize, constants: &Range<usize>) -> Option<Body<'a>> {
+        let instructions = Vec::from_iter(Decoder::with_ip(64, code, start as u64, DecoderOptions::NONE));
+        let (mut targets, mut has_table, mut are_known) = (Vec::new(), false, true);
+        for instruction in &instructions {
+            match (instruction.mnemonic(), instruction.op0_kind()) {
+                (Mnemonic::INVALID, _) => return None,
+                (_, OpKind::NearBranch64) => targets.push(instruction.near_branch64() as usize),
+                (Mnemonic::Jmp, OpKind::Register) => has_table = true,
+                // Only code that is not position-independent has tables of addresses.
+                (Mnemonic::Jmp, _) => are_known &= instruction.memory_index() == Register::None,
+                _ => {}
+            }
+        }
+        if has_table {
+            let tables =
+                instructions.iter().filter(|it| it.mnemonic() == Mnemonic::Lea).filter_map(relative_address);
+            targets.extend(tables.flat_map(|table| entries(table, start..start + code.len(), constants)));
+        }
+        targets.sort_unstable();
+        Some(Body { code, instructions, sites: Vec::new(), targets: are_known.then_some(targets) })
+    }
+
+    /// Returns whether an instruction may be reached other than from the one before it.
+    pub(super) fn is_target(&self, index: usize) -> bool {
+        let address = self.instructions[index].ip() as usize;
+        self.targets.as_ref().is_none_or(|targets| targets.binary_search(&address).is_ok())
+    }
+
+    pub(super) fn bytes(&self, instruction: &Instruction) -> &'a [u8] {
+        &self.code[(instruction.ip() - self.instructions[0].ip()) as usize..][..instruction.len()]
+    }
+}
+
+fn relative_address(instruction: &Instruction) -> Option<usize> {
+    instruction.is_ip_rel_memory_operand().then(|| instruction.ip_rel_memory_address() as usize)
+}
+
+/// Reads a constant as a jump table, whose entries are distances from its start. Its length is unknown, so this continues
+/// while they lead into the function. A needless target only keeps some instructions from being moved.
+fn entries(table: usize, function: Range<usize>, constants: &Range<usize>) -> impl Iterator<Item = usize> {
+    let end = if constants.contains(&table) { constants.end.saturating_sub(3) } else { table };
+    // SAFETY: four bytes among the constants of this program.
+    let distances = (table..end).step_by(4).map(|entry| unsafe { (entry as *const i32).read_unaligned() });
+    // An unreachable case leads to the end of the function.
+    let addresses = distances.map(move |distance| table.wrapping_add_signed(distance as isize));
+    addresses.take_while(move |address| (function.start..=function.end).contains(address))
+}
+
+pub(super) struct Finder<'a> {
+    image: &'a Image,
+    functions: &'a Functions<'a>,
+    /// The code that was inlined from `core::sync::atomic`, in ascending order.
+    inlined: Vec<Range<usize>>,
+    constants: Range<usize>,
+    /// The table through which crates call each other's functions, and its entries that lead to operations.
+    got: Range<usize>,
+    operations_in_got: Vec<Option<usize>>,
+}
+
+impl<'a> Finder<'a> {
+    pub(super) fn new(image: &'a Image, functions: &'a Functions<'a>) -> Finder<'a> {
+        let got = image.addresses_of(".got");
+        // SAFETY: an entry of the table, which the loader has filled.
+        let entries = got.clone().step_by(8).map(|entry| unsafe { (entry as *const usize).read() });
+        Finder {
+            image,
+            functions,
+            inlined: line_table::atomic_code(image),
+            constants: image.addresses_of(".rodata"),
+            operations_in_got: entries.map(|entry| functions.is_operation(entry).then_some(entry)).collect(),
+            got,
+        }
+    }
+
+    fn has_inlined(&self, code: &Range<usize>) -> bool {
+        let next = self.inlined.get(self.inlined.partition_point(|inlined| inlined.end <= code.start));
+        next.is_some_and(|inlined| inlined.start < code.end)
+    }
+
+    fn operation_in(&self, entry: usize) -> Option<usize> {
+        *self.operations_in_got.get(entry.wrapping_sub(self.got.start) / 8)?
+    }
+
+    /// Returns whether some bytes of a function look like a site. This is many times faster than decoding it.
+    ///
+    /// It reads tens of megabytes, also in unoptimised builds. So the loop calls no function for an ordinary byte.
+    pub(super) fn may_have_sites(&self, function: &Function) -> bool {
+        let mut rest = self.image.code(&function.code);
+        let address_in = |after: &[u8], distance| {
+            (function.code.end - after.len()).wrapping_add_signed(i32::from_le_bytes(distance) as isize)
+        };
+        while let [byte, next @ ..] = rest {
+            let is_suspect = match (*byte, next) {
+                // `call distance`
+                (0xe8, &[a, b, c, d, ref after @ ..]) => {
+                    let callee = address_in(after, [a, b, c, d]);
+                    callee % 16 == 0 && self.functions.is_operation(callee)
+                }
+                // `call [rip + distance]` and `mov register, [rip + distance]`
+                (0xff | 0x8b, &[operand, a, b, c, d, ref after @ ..]) if operand & 0xc7 == 5 => {
+                    self.operation_in(address_in(after, [a, b, c, d])).is_some()
+                }
+                // `lock`, before optional prefixes for the operand's size
+                (0xf0, [0x66, 0x40..=0x4f, rest @ ..] | [0x66 | 0x40..=0x4f, rest @ ..] | rest) => {
+                    is_lockable(rest)
+                }
+                // `xchg` with memory
+                (0x86 | 0x87, &[..0xc0, ..]) => {
+                    self.begins_exchange(function, function.code.end - rest.len())
+                }
+                // `pause`
+                (0xf3, [0x90, ..]) => true,
+                _ => false,
+            };
+            if is_suspect {
+                return true;
+            }
+            rest = next;
+        }
+        self.has_inlined(&function.code)
+    }
+
+    /// Returns whether an `xchg` has its opcode at this address, unless the bytes before it show that it is more likely a part
+    /// of another instruction: a conditional jump, or the distance of a call or of an operand.
+    fn begins_exchange(&self, function: &Function, address: usize) -> bool {
+        // A decoder that starts anywhere finds the real instructions after a few bytes.
+        let start = function.code.start.max(address - 32);
+        let code = self.image.code(&(start..function.code.end));
+        let mut decoder = Decoder::with_ip(64, code, start as u64, DecoderOptions::NONE);
+        let mut instruction = Instruction::default();
+        while decoder.ip() <= address as u64 {
+            decoder.decode_out(&mut instruction);
+        }
+        instruction.mnemonic() == Mnemonic::Xchg
+    }
+
+    /// Returns a function with its sites, if it has any.
+    pub(super) fn decode(&self, function: &Function) -> Option<Body<'a>> {
+        let body = Body::decode(self.image.code(&function.code), function.code.start, &self.constants)?;
+        let has_inlined = self.has_inlined(&function.code);
+        let site = |(index, instruction)| Some((index, self.site_of(instruction, has_inlined)?));
+        let sites = Vec::from_iter(body.instructions.iter().enumerate().filter_map(site));
+        (!sites.is_empty()).then_some(Body { sites, ..body })
+    }
+
+    fn site_of(&self, instruction: &Instruction, has_inlined: bool) -> Option<Site> {
+        let operation_in_got = || self.operation_in(relative_address(instruction)?);
+        let uses_memory = || [instruction.op0_kind(), instruction.op1_kind()].contains(&OpKind::Memory);
+        // The stack is shared rarely, and only the GOT is read from a fixed place by `core::sync::atomic`.
+        let may_be_shared = || {
+            instruction.memory_base() != Register::RSP
+                && !relative_address(instruction).is_some_and(|address| self.got.contains(&address))
+        };
+        match instruction.mnemonic() {
+            Mnemonic::Call if instruction.op0_kind() == OpKind::NearBranch64 => {
+                let callee = instruction.near_branch64() as usize;
+                self.functions.is_operation(callee).then_some(Site::Call(callee))
+            }
+            Mnemonic::Call => operation_in_got().map(Site::Call),
+            Mnemonic::Mov | Mnemonic::Movzx => operation_in_got().map(Site::Address).or_else(|| {
+                let code = instruction.ip() as usize..instruction.next_ip() as usize;
+                (has_inlined && uses_memory() && may_be_shared() && self.has_inlined(&code))
+                    .then_some(Site::Operation)
+            }),
+            Mnemonic::Xchg => uses_memory().then_some(Site::Operation),
+            Mnemonic::Pause => Some(Site::Operation),
+            _ => instruction.has_lock_prefix().then_some(Site::Operation),
+        }
+    }
+}
+
+/// Returns whether these bytes begin with the opcode of an instruction that may have a `lock`, and a memory operand.
+fn is_lockable(bytes: &[u8]) -> bool {
+    matches!(
+        bytes,
+        [0x0f, 0xab | 0xb0 | 0xb1 | 0xb3 | 0xba | 0xbb | 0xc0 | 0xc1 | 0xc7, ..0xc0, ..]
+            | [
+                0x00 | 0x01 | 0x08 | 0x09 | 0x20 | 0x21 | 0x28 | 0x29 | 0x30 | 0x31 | 0x80 | 0x81 | 0x83,
+                ..0xc0,
+                ..
+            ]
+            | [0xf6 | 0xf7 | 0xfe | 0xff, ..0xc0, ..]
+    )
+}
