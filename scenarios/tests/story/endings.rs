@@ -105,6 +105,20 @@ async fn an_exit_code_fails(stage: Stage) {
     stage.world().process("job", || -> () { std::process::exit(3) });
 }
 
+#[story(seeds = 1, native = true)]
+async fn a_native_node_can_be_awaited(stage: Stage) {
+    let world = stage.world();
+    let job = world.node("job", || stormglass::sim::time::sleep(SECOND));
+    assert_eq!(world.exit_of(job), None);
+    assert_eq!((world.wait(job).await, world.exit_of(job)), (Exit::Code(0), Some(Exit::Code(0))));
+    world.crash(job);
+    world.restart(job);
+    assert_eq!(world.exit_of(job), None);
+    let exit = world.wait(job);
+    world.crash(job);
+    assert_eq!(exit.await, Exit::Stopped);
+}
+
 #[story(seeds = 1)]
 async fn expected_exits_pass_and_can_be_awaited(stage: Stage) {
     let world = stage.world();

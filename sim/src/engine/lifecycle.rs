@@ -195,6 +195,10 @@ fn end_main(node: NodeId, result: Result<(), String>) {
     for task in removed {
         executor::dispose(node, task);
     }
+    // `World::wait` may be waiting for this.
+    let mut wakers = Vec::new();
+    CONTEXT.with(|context| context.world.borrow_mut().nodes[node.index()].signal.drain_into(&mut wakers));
+    wakers.into_iter().for_each(std::task::Waker::wake);
 }
 
 /// Records the error with which the main function of a node has ended.
