@@ -51,6 +51,14 @@ fn contains_in_order(output: &str, shown: &str) -> bool {
     })
 }
 
+/// Removes the package, profile and features of this build from a printed command, since the reader has others.
+fn without_build_options(line: &str) -> String {
+    match (line.split_once("cargo test "), line.split_once(" --test ")) {
+        (Some((start, _)), Some((_, end))) => format!("{start}cargo test --test {end}"),
+        _ => line.to_owned(),
+    }
+}
+
 /// Runs the `cargo test` commands of a part of a guide, whose test program `name` is `module` here. Compares their output with the
 /// guide, and returns how many there are.
 fn test_program(part: &str, name: &str, module: &str, folder: &Path) -> usize {
@@ -81,8 +89,8 @@ fn test_program(part: &str, name: &str, module: &str, folder: &Path) -> usize {
             None => program.args(["--ignored", &format!("{module}::")]),
         };
         let ran = program.env("NO_COLOR", "1").current_dir(folder).output().expect("starts");
-        let output =
-            String::from_utf8_lossy(&ran.stdout).replace(" --release", "").replace(" -p stormglass", "");
+        let output = String::from_utf8_lossy(&ran.stdout);
+        let output = output.lines().map(without_build_options).collect::<Vec<_>>().join("\n");
         assert!(
             contains_in_order(&output, shown),
             "{typed}\n{output}{}",

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::support::cargo_build::CargoBuild;
 use crate::support::prefix::prefix;
 use crate::support::shell_word;
 use crate::support::test_program::{CARGO, KEYWORD, TestProgram};
@@ -17,11 +18,13 @@ pub fn command(arguments: &str) -> String {
     let by_cargo = std::env::var_os("CARGO").is_some();
     // These arguments precede the subcommand, and make the program find the same stories.
     let prefix: String = prefix().iter().map(|word| shell_word(&word.to_string_lossy()) + " ").collect();
-    spell(Path::new(&program), by_cargo, &(prefix + arguments))
+    let options = by_cargo.then(|| CargoBuild::of_this_program().all_options());
+    spell(Path::new(&program), options.as_deref(), &(prefix + arguments))
 }
 
-/// Spells the command by the program's path, by its name, or as `cargo run`, whichever the user can copy.
-fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
+/// Spells the command by the program's path, by its name, or as `cargo run`, whichever the user can copy. There are
+/// `cargo_options` if cargo has started it.
+fn spell(program: &Path, cargo_options: Option<&str>, arguments: &str) -> String {
     let name =
         program.file_stem().map_or_else(|| "stormglass".into(), |name| name.to_string_lossy().into_owned());
     let folder =
@@ -32,18 +35,15 @@ fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
     let is_relative = program.is_relative() && program.parent().is_some_and(|folder| folder != Path::new(""));
     // With another profile, as in `cargo demo`, a plain `cargo run` would build everything again.
     let has_own_profile = !matches!(profile.as_deref(), Some("debug" | "release"));
-    let needs_path = if by_cargo { has_own_profile } else { is_relative };
+    let needs_path = if cargo_options.is_some() { has_own_profile } else { is_relative };
     if needs_path {
         let path = program.to_string_lossy();
         let path = if cfg!(windows) { path.into_owned() } else { shell_word(&path) };
         return format!("{path} {arguments}");
     }
-    if !by_cargo {
-        return format!("{name} {arguments}");
-    }
-    let profile = if profile.as_deref() == Some("release") { "--release " } else { "" };
+    let Some(options) = cargo_options else { return format!("{name} {arguments}") };
     let target = if example { format!("--example {name} ") } else { String::new() };
-    format!("{CARGO} run {profile}{target}-- {arguments}")
+    format!("{CARGO} run{options} {target}-- {arguments}")
 }
 
 #[cfg(test)]
@@ -52,7 +52,10 @@ mod tests {
 
     #[test]
     fn the_command_is_spelled_as_it_was_started() {
-        let spelled = |path: &str, by_cargo| spell(Path::new(path), by_cargo, "replay x:1");
+        let spelled = |path: &str, by_cargo: bool| {
+            let options = if path.contains("release") { " --release" } else { "" };
+            spell(Path::new(path), by_cargo.then_some(options), "replay x:1")
+        };
         assert_eq!(spelled("/usr/bin/stormglass", false), "stormglass replay x:1");
         assert_eq!(spelled("./mine", false), "./mine replay x:1");
         assert_eq!(spelled("mine", false), "mine replay x:1");

@@ -1,6 +1,7 @@
 //! Small parts that all other modules may use: errors, the terminal, units, real time.
 
 pub mod cache;
+pub(crate) mod cargo_build;
 pub mod ci_log;
 pub(crate) mod claims;
 mod error;

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::OnceLock;
 
+use super::cargo_build::CargoBuild;
 use super::os::os_string;
 
 /// The environment variable that passes a Stormglass command's arguments to the test binary.
@@ -69,16 +70,19 @@ impl TestProgram {
 
     /// Returns the command with which cargo runs this program.
     pub(crate) fn cargo_test(&self) -> String {
+        self.cargo_test_of(CargoBuild::of_this_program())
+    }
+
+    fn cargo_test_of(&self, mut build: CargoBuild) -> String {
         // Cargo runs a test in its package's folder, but `file` is relative to the workspace. If the file is not found,
         // the package is not the workspace's root and needs `-p`.
-        let package = match self.package {
-            Some(name) if !Path::new(self.file).exists() => format!(" -p {name}"),
-            _ => String::new(),
-        };
-        let release = if cfg!(debug_assertions) { "" } else { " --release" };
+        if !Path::new(self.file).exists() {
+            build.package = self.package.map(str::to_owned);
+        }
+        let options = build.all_options();
         match self.target() {
-            CargoTarget { kind: "lib", .. } => format!("{CARGO} test{release}{package} --lib"),
-            CargoTarget { kind, name } => format!("{CARGO} test{release}{package} --{kind} {name}"),
+            CargoTarget { kind: "lib", .. } => format!("{CARGO} test{options} --lib"),
+            CargoTarget { kind, name } => format!("{CARGO} test{options} --{kind} {name}"),
         }
     }
 
@@ -117,7 +121,7 @@ mod tests {
     fn the_target_is_named_as_cargo_does() {
         let command = |path, file, binary, is_integration| {
             let program = TestProgram { path, file, package: Some("store"), binary, is_integration };
-            program.cargo_test().replace(" --release", "")
+            program.cargo_test_of(CargoBuild::default())
         };
         assert_eq!(command("store::tests::x", "src/lib.rs", None, false), "cargo test --lib");
         assert_eq!(command("my_db::x", "src/lib.rs", Some("my-db"), false), "cargo test --bin my-db");

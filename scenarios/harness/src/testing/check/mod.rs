@@ -23,7 +23,9 @@ use crate::report::{headline, witness};
 use crate::run::RunRequest;
 use crate::runner::{Runner, TestHost};
 use crate::story::Story;
+use crate::support::cargo_build::CargoBuild;
 use crate::support::printable;
+use crate::support::test_program::CARGO;
 
 /// The environment variables that tell a re-executed test program which `check` call to run, and how.
 const CALL_VARIABLE: &str = "STORMGLASS_CHECK_CALL";
@@ -148,7 +150,9 @@ fn check_all(call: &CheckCall, mut progress: CheckProgress, host: TestHost<'_>) 
 }
 
 fn failure_message(outcome: &RunResult) -> String {
-    let name = std::thread::current().name().map_or_else(String::new, |name| format!(" cargo test {name}"));
+    let command = |name| format!(" {CARGO} test{} {name}", CargoBuild::of_this_program().all_options());
+    let thread = std::thread::current();
+    let name = thread.name().map_or_else(String::new, command);
     let witness = printable(&outcome.violation().map(witness).unwrap_or_default().join("\n  "));
     let seed = outcome.seed;
     format!(
