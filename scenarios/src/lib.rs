@@ -29,8 +29,8 @@ pub use stormglass_checker as checker;
 pub use stormglass_frontends::cli;
 pub use stormglass_harness::{
     Call, Client, Finding, History, Operations, Outcome, ReadResult, Seeds, Stage, Step, Story, Tested,
-    Verdict, Violation, ViolationKind, Weather, WriteResult, check, cluster, lies, linearizable, story,
-    weather,
+    Verdict, Violation, ViolationKind, Weather, WriteResult, check, cluster, lies, linearizable,
+    maybe_cancel, story, weather,
 };
 #[cfg(feature = "labs")]
 pub use stormglass_labs as labs;

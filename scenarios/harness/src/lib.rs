@@ -57,6 +57,9 @@ mod workloads;
 pub use stormglass_checker as checker;
 /// Makes `async fn name(stage: Stage)` a test, for `cargo test` and nextest.
 ///
+/// A function without a `Stage`, async or not, is the main function of one [linked process](sim::World::process), and
+/// the test waits for its end. With `native = true` it is that of a native node. [`maybe_cancel`] cancels its futures.
+///
 /// The function may return `Result<(), E>` for any `E: Debug`. An error fails the run, as a panic does.
 ///
 /// The test runs the function with many seeds, on all cores. When the function returns, its clients have a minute of virtual time
@@ -76,6 +79,7 @@ pub use stormglass_sim as sim;
 
 pub use campaign::stored::{Finding, Outcome};
 pub use outcome::{ActionCounts, Operations, Tested, Verdict, Violation, ViolationKind};
+pub use story::cancellation::maybe_cancel;
 pub use story::clients::{Client, Step};
 pub use story::history::{Call, History, linearizable};
 pub use story::kv_history::{ReadResult, WriteResult};

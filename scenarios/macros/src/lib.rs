@@ -10,27 +10,58 @@ pub fn story(settings: TokenStream, function: TokenStream) -> TokenStream {
     let group = |delimiter, tokens| TokenTree::Group(Group::new(delimiter, tokens));
     let (mut of_test, mut others) = (TokenStream::new(), TokenStream::new());
     let mut tokens = function.into_iter().peekable();
-    let mut should_panic = false;
+    let (mut should_panic, mut has_own_runtime) = (false, false);
     while let Some(sign) = tokens.next_if(|token| matches!(token, TokenTree::Punct(sign) if *sign == '#')) {
         let Some(TokenTree::Group(attribute)) = tokens.next() else { break };
         let name = attribute.stream().into_iter().next().map(|name| name.to_string()).unwrap_or_default();
+        let path = attribute.stream().into_iter().filter(|token| matches!(token, TokenTree::Ident(_)));
+        match path.last().map(|word| word.to_string()).as_deref() {
+            Some("test") => {
+                return error("`story` makes this function a test, so remove its attribute `test`");
+            }
+            Some("main") => has_own_runtime = true,
+            _ => {}
+        }
         should_panic |= name == "should_panic";
         let is_of_test = matches!(name.as_str(), "should_panic" | "ignore" | "doc" | "cfg_attr");
         if is_of_test { &mut of_test } else { &mut others }.extend([sign, TokenTree::Group(attribute)]);
     }
     let function: TokenStream = tokens.collect();
-    let mut words = function.clone().into_iter().skip_while(|token| token.to_string() != "async").skip(1);
-    let (Some("fn"), Some(name)) = (words.next().map(|word| word.to_string()).as_deref(), words.next())
-    else {
-        return code(r#"::core::compile_error!("a story is written `async fn name(stage: Stage)`");"#);
+    let (name, kind) = match name_and_kind(function.clone(), has_own_runtime) {
+        Ok(found) => found,
+        Err(message) => return error(message),
     };
     others.extend(function);
     let mut arguments = TokenStream::from(name);
-    arguments.extend(code(&should_panic.to_string()));
+    arguments.extend(code(&format!("{kind} {should_panic}")));
     arguments.extend([settings, of_test, others].map(|tokens| group(Delimiter::Bracket, tokens)));
     let mut call = code("::stormglass::story_test!");
     call.extend([group(Delimiter::Brace, arguments)]);
     call
+}
+
+/// Returns the name of a function, and its variant of `TestFunction`. If it `has_own_runtime`, an attribute such as
+/// `tokio::main` will remove its `async`.
+fn name_and_kind(
+    function: TokenStream,
+    has_own_runtime: bool,
+) -> Result<(TokenTree, &'static str), &'static str> {
+    const FORMS: &str = "a story is written `async fn name(stage: Stage)`, and a test of one process \
+        `async fn name()` or `fn name()`";
+    let tokens: Vec<_> = function.into_iter().collect();
+    let keyword = tokens.iter().position(|token| token.to_string() == "fn").ok_or(FORMS)?;
+    let is_async = tokens[..keyword].iter().any(|token| token.to_string() == "async") && !has_own_runtime;
+    let [name, TokenTree::Group(parameters), ..] = &tokens[keyword + 1..] else { return Err(FORMS) };
+    match (is_async, parameters.stream().is_empty()) {
+        (true, false) => Ok((name.clone(), "Story")),
+        (true, true) => Ok((name.clone(), "AsyncMain")),
+        (false, true) => Ok((name.clone(), "Main")),
+        (false, false) => Err(FORMS),
+    }
+}
+
+fn error(message: &str) -> TokenStream {
+    code(&format!("::core::compile_error!({message:?});"))
 }
 
 fn code(text: &str) -> TokenStream {

@@ -70,6 +70,23 @@ mod a_seed_fails {
     }
 }
 
+#[cfg(target_os = "linux")]
+mod one_process {
+    #![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
+
+    #[stormglass::story]
+    async fn no_job_is_lost() {
+        let (sender, mut jobs) = tokio::sync::mpsc::channel(1);
+        tokio::spawn(async move { sender.send("job").await });
+        let job = loop {
+            if let Some(job) = stormglass::maybe_cancel(jobs.recv()).await {
+                break job;
+            }
+        };
+        assert_eq!(job, Some("job"));
+    }
+}
+
 mod schedules {
     use super::fixed as turnstile;
     use stormglass::sim::World;

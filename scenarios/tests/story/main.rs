@@ -4,6 +4,7 @@
 
 mod batches;
 mod budgets;
+mod cancellation;
 mod cluster_actions;
 mod cluster_inputs;
 mod cluster_load;
@@ -19,6 +20,7 @@ mod forks;
 mod load_errors;
 mod memory;
 mod native_store;
+mod one_process;
 mod parallel;
 mod passing;
 mod planner;

@@ -8,11 +8,20 @@ macro_rules! story_test {
 }
 
 /// Declares a `#[test]` that runs the story `$function`, with the attributes `$of_test`. Each `$key = $value` calls a
-/// method of `Settings`, and `$command` handles the test program's command line.
+/// method of `Settings`, and `$command` handles the test program's command line. `$kind` is a variant of `TestFunction`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! story_test_with {
-    ([$command:path] $name:ident $should_panic:literal [$($key:ident = $value:expr),* $(,)?] [$($of_test:tt)*] [$($function:tt)*]) => {
+    (@Story $name:ident) => {
+        |stage| ::std::boxed::Box::pin(async move { $crate::internal::StoryOutput::expect_success($name(stage).await) })
+    };
+    (@AsyncMain $name:ident) => {
+        || ::std::boxed::Box::pin(async { $crate::internal::StoryOutput::expect_success($name().await) })
+    };
+    (@Main $name:ident) => {
+        || $crate::internal::StoryOutput::expect_success($name())
+    };
+    ([$command:path] $name:ident $kind:ident $should_panic:literal [$($key:ident = $value:expr),* $(,)?] [$($of_test:tt)*] [$($function:tt)*]) => {
         #[::core::prelude::v1::test]
         $($of_test)*
         fn $name() {
@@ -28,9 +37,7 @@ macro_rules! story_test_with {
                 },
                 should_panic: $should_panic,
                 settings: |settings| settings$(.$key($value))*,
-                story: |stage| ::std::boxed::Box::pin(async move {
-                    $crate::internal::StoryOutput::expect_success($name(stage).await)
-                }),
+                function: $crate::internal::TestFunction::$kind($crate::story_test_with!(@$kind $name)),
                 command: $command,
                 next: ::std::sync::OnceLock::new(),
             };

@@ -50,7 +50,7 @@ pub use crate::support::{
     bytes_or_zero, cache, ci_log, cut, date, duration, duration_or_zero, os, print_data, print_json,
     print_json_text, print_line, print_note, printable, secrets, shell_word, span, wrapped,
 };
-pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
+pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest, TestFunction};
 pub use crate::weather::conditions::{Condition as SeedCondition, Dimension};
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.

@@ -1,5 +1,6 @@
 //! A story, a named test scenario, and what its code works with: the stage, clients and histories.
 
+pub(crate) mod cancellation;
 pub(crate) mod clients;
 pub(crate) mod context;
 mod faults;

@@ -18,6 +18,17 @@ pub(crate) fn planned_fault_stream(fault: FaultName) -> String {
     format!("{}/stored", RandomStream::Happens(fault))
 }
 
+/// The name of the fault that `maybe_cancel` injects.
+pub(crate) const CANCELLATION: &str = "cancellation";
+
+const CANCELLATIONS: &str = "cancellations/";
+
+/// Returns the name of the stream that decides whether `maybe_cancel` drops a future. Each node and type of future has
+/// its own, so that a change in the order of tasks moves few decisions. A line would change with every edit above it.
+pub(crate) fn cancellation_stream(node: &str, future_type: &str) -> String {
+    format!("{CANCELLATIONS}{node}/{}", future_type.split('<').next().unwrap_or(future_type))
+}
+
 /// Decides whether one fault takes place. It always does, except when `shrink` tests whether the failure occurs without
 /// it. The decision has its own stream, so that it does not change the times of the other faults.
 pub(crate) fn is_kept_by_shrinker(world: World, fault: FaultName) -> bool {
@@ -33,7 +44,8 @@ pub(crate) enum RandomStream<'a> {
     Servers,
     /// `story/settings/NAME`: the value of a setting, as a series of decisions to advance to the next value.
     Setting(&'a str),
-    /// `story/faults/NAME`: whether each fault that the story itself injects takes place.
+    /// `story/faults/NAME`: whether each fault that the story itself injects takes place. The streams
+    /// `cancellations/NODE/TYPE` of `maybe_cancel` read as this too.
     StoryFault(&'a str),
     /// `story/NAME`: whether each other step of the story takes place.
     Step(&'a str),
@@ -72,6 +84,9 @@ impl<'a> From<&'a str> for RandomStream<'a> {
                 "servers" => RandomStream::Servers,
                 _ => step.strip_prefix("faults/").map_or(RandomStream::Step(step), RandomStream::StoryFault),
             };
+        }
+        if name.starts_with(CANCELLATIONS) {
+            return RandomStream::StoryFault(CANCELLATION);
         }
         if let Some(thread) = name.strip_prefix("switches/") {
             return RandomStream::Switches(thread);

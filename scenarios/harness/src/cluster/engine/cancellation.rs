@@ -5,10 +5,8 @@ use std::time::Duration;
 
 use crate::Stage;
 use crate::recovery::OpEnding;
+use crate::story::cancellation::{PERCENT, record_cancellation};
 use crate::support::{SmallRng, span};
-
-/// The percentage of the calls that get such a timeout. About half of them end before it.
-const PERCENT: u64 = 40;
 
 /// The most calls that one client may abandon in a run, since each may cost the start of an adapter.
 const MAX_ABANDONED: u32 = 6;
@@ -46,13 +44,7 @@ impl Cancellation {
             self.latest = Some(took);
         } else if ending == OpEnding::Unknown && abandon_after.is_some_and(|delay| took >= delay) {
             self.abandoned += 1;
-            world.activity(|activity| activity.add_fault(FAULT));
-            match world.id(name) {
-                Some(node) => {
-                    world.note_on(node, &format!("fault: it abandons its call after {}", span(took)))
-                }
-                None => world.note(&format!("fault: {name} abandons its call after {}", span(took))),
-            }
+            record_cancellation(world, FAULT, name, &format!("abandons its call after {}", span(took)));
         }
         ending
     }

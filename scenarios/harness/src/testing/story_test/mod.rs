@@ -3,6 +3,7 @@
 //! The test is a small campaign. It re-executes the test binary for its workers: see [`crate::support::test_program`].
 
 mod failure;
+mod function;
 mod profile;
 mod progress;
 mod registry;
@@ -12,11 +13,9 @@ mod settings;
 use std::ffi::OsString;
 use std::sync::OnceLock;
 
-use futures::future::LocalBoxFuture;
-
+pub use self::function::TestFunction;
 pub use self::settings::Settings;
 use crate::story::Story;
-use crate::story::stage::Stage;
 use crate::support::test_program::TestProgram;
 use crate::support::{CommandError, CommandResult};
 
@@ -30,7 +29,7 @@ pub struct StoryTest {
     /// Applies the arguments of the attribute.
     pub settings: fn(Settings) -> Settings,
     /// The function of the test.
-    pub story: fn(Stage) -> LocalBoxFuture<'static, ()>,
+    pub function: TestFunction,
     /// Runs a command line with the stories of the program.
     pub command: fn(Vec<Story>, &[OsString]) -> CommandResult,
     /// The test that was registered before it.
@@ -84,7 +83,7 @@ impl StoryTest {
     fn check(&self) -> Result<Option<String>, CommandError> {
         let settings = (self.settings)(Settings::default()).with_budget_of_environment();
         let settings = &settings.map_err(CommandError::Usage)?;
-        settings.validate().map_err(CommandError::Usage)?;
+        settings.validate(self.function).map_err(CommandError::Usage)?;
         match seeds::run(&self.to_story(settings), settings)? {
             seeds::TestResult::Holds => Ok(None),
             seeds::TestResult::Undecided(why) => Ok(Some(format!("UNDECIDED: {why}"))),
@@ -101,7 +100,8 @@ impl StoryTest {
     }
 
     fn to_story(&self, settings: &Settings) -> Story {
-        let (function, test) = (self.story, self.program.test());
+        let (function, test, is_native) = (self.function, self.program.test(), settings.native);
+        let function = move |stage| function.run(stage, is_native);
         let claim = test.rsplit("::").next().unwrap_or(test).replace('_', " ");
         let story = Story::new(story_name(self.program.path).leak(), claim.leak(), function);
         settings.apply(story)

@@ -99,7 +99,7 @@ fn stories(is_worker: bool) -> Result<Vec<Story>, CommandError> {
                 continue;
             }
             settings
-                .validate()
+                .validate(test.function)
                 .map_err(|why| CommandError::Usage(format!("{}: {why}", test.program.test())))?;
         }
         stories.push(test.to_story(&settings));

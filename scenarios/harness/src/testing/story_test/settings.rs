@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use stormglass_sim::Schedule;
 
+use super::function::TestFunction;
 use crate::campaign::{KnownFailures, Limits, Schedules, TimeBudget};
 use crate::story::Story;
 use crate::story::rules::{NO_WORKERS, StoryRules};
@@ -170,7 +171,13 @@ impl Settings {
         self
     }
 
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub(super) fn validate(&self, function: TestFunction) -> Result<(), String> {
+        let plants_bugs = !self.catches.is_empty() || !self.tolerates.is_empty();
+        if plants_bugs && !matches!(function, TestFunction::Story(_)) {
+            return Err(
+                "`catches` and `tolerates` need a `Stage`, whose method `bug` says what to plant".to_owned()
+            );
+        }
         self.error.clone().map_or(Ok(()), Err)
     }
 

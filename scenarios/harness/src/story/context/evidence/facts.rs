@@ -216,7 +216,7 @@ impl RunEvidence {
     }
 
     /// Notes that a Rust story has checked something itself.
-    pub(in crate::story) fn note_claim(&self) {
+    pub(crate) fn note_claim(&self) {
         self.facts().rust.has_claim = true;
     }
 
