@@ -123,6 +123,30 @@ async fn a_cancelled_action_is_repeated_after_its_late_requests(stage: Stage) {
     run_list(cluster, List::default(), |_| true).await;
 }
 
+/// The new member leads at once, and the deposed leader closes the connection without a reply.
+#[story(seeds = 6, from = 1, native = true)]
+async fn a_join_that_failed_quickly_may_have_been_committed(stage: Stage) {
+    let (leader, members) = (Rc::new(Cell::new(1)), RefCell::new(BTreeSet::from([1, 2, 3])));
+    let serving = leader.clone();
+    let change = async move |server, change| {
+        let members = &mut *members.borrow_mut();
+        match change {
+            _ if server != leader.get() => return Err(OpError::Refused),
+            Change::Join(member) if members.insert(member) => {
+                leader.set(member);
+                Err("connection closed")?;
+            }
+            Change::Leave(member) if members.remove(&member) => leader.set(*members.first().unwrap()),
+            _ => {}
+        }
+        Ok(())
+    };
+    let cluster = stage.cluster().nodes("n", 4, |_| pending::<()>());
+    let cluster = cluster.weather(Weather::lasting(5 * SECOND, 10 * SECOND));
+    let cluster = cluster.membership(Membership::default().spares(1), change);
+    run_list(cluster, List::default(), move |server| server == serving.get()).await;
+}
+
 /// A request for a change may be lost, or arrive late.
 #[story(seeds = 30, from = 1, native = true, catches = ["counts-removed", "newcomer-is-mute"])]
 async fn members(stage: Stage) {

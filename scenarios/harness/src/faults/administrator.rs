@@ -1,7 +1,7 @@
 //! Performs administrative actions, such as a compaction, and changes of members. Each has a task of its own, because
 //! it may outlast its storm. It makes *attempts* on one server after another, and records their outcomes in `Actions`.
 
-use std::cell::{RefCell, RefMut};
+use std::cell::{Cell, RefCell, RefMut};
 use std::future::ready;
 use std::rc::Rc;
 use std::time::Duration;
@@ -168,9 +168,11 @@ impl Administrator {
     async fn request(&self, job: StartedAction, direction: MemberChange) {
         let perform = (self.changes().request)(direction, job.target);
         let member_list = self.member_list();
+        // Any attempt that was not refused may have been committed, however soon its error came.
+        let may_be_committed = Cell::new(member_list.is_doubtful(job.target));
         // Only the leader may accept it. That may be the one that leaves, or one that an earlier attempt has added.
         let servers = || {
-            let may_have_joined = direction == MemberChange::Join && member_list.is_doubtful(job.target);
+            let may_have_joined = direction == MemberChange::Join && may_be_committed.get();
             let members = [MemberStatus::Member, MemberStatus::Leaving].map(|status| member_list.all(status));
             let mut servers = self.reachable(members.concat());
             if may_have_joined && self.is_running(job.target) {
@@ -185,6 +187,7 @@ impl Administrator {
                 ActionEnd::Failed(_) if took < SLOW_ERROR => {}
                 _ => member_list.set_doubtful(job.target),
             }
+            may_be_committed.update(|earlier| earlier || *outcome != ActionEnd::Refused);
             *outcome == ActionEnd::Done
         };
         self.retry(job, &perform, &servers, &is_done).await;
