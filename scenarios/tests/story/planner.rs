@@ -158,9 +158,9 @@ async fn default_faults(stage: Stage) {
     cluster.run(Workload::kv(), call).await;
 }
 
-/// A majority whose links lose a fifth of the messages is not connected, and need not make progress.
+/// Otherwise the check would hide the bugs that need a lost or duplicated message.
 #[test]
-fn the_default_faults_spare_the_links_if_progress_is_checked() {
+fn links_have_faults_although_progress_is_checked() {
     let folder = tempfile::tempdir().unwrap();
     let has_faulty_links = |progress: bool| {
         (0..30).any(|seed| {
@@ -169,5 +169,35 @@ fn the_default_faults_spare_the_links_if_progress_is_checked() {
             command(folder.path(), &line).has(0, &[]).text.contains("fault: links")
         })
     };
-    assert!(has_faulty_links(false) && !has_faulty_links(true));
+    assert!(has_faulty_links(false) && has_faulty_links(true));
+}
+
+/// Every request is a datagram that is sent once, so faulty links can stop all writes.
+#[story(seeds = 4, from = 1, native = true)]
+async fn the_time_of_faulty_links_is_no_stall(stage: Stage) {
+    use stormglass::sim::net::UdpSocket;
+    let echo = async || -> std::io::Result<()> {
+        let socket = UdpSocket::bind("0.0.0.0:7").await?;
+        loop {
+            let (_, from) = socket.recv_from(&mut [0]).await?;
+            socket.send_to(&[0], from).await?;
+        }
+    };
+    let data = RefCell::new(BTreeMap::new());
+    let call = async move |_, op| {
+        let socket = UdpSocket::bind("0.0.0.0:0").await?;
+        for _ in 0..10 {
+            socket.send_to(&[0], "n1:7").await?;
+            socket.recv_from(&mut [0]).await?;
+        }
+        match op {
+            KvOp::Get { key } => Ok(data.borrow().get(&key).cloned()),
+            KvOp::Put { key, value } => Ok(data.borrow_mut().insert(key, value).and(None)),
+        }
+    };
+    stage.condition("network", "lossy");
+    let storm = Duration::from_secs(20);
+    let cluster =
+        stage.cluster().nodes("n", 1, move |_| echo()).weather(Weather::lasting(storm, storm).links());
+    cluster.progress(Duration::from_secs(2)).run(Workload::kv(), call).await;
 }

@@ -84,7 +84,7 @@ impl Storm {
             after: faults.after.map_or(Duration::ZERO, |time| time.0),
             lasts: value(&faults.storm).map_or(DEFAULT_STORM, |time| time.0),
             recovery: faults.recovery.map_or(RECOVERY, |time| time.0),
-            kinds: participants.default_kinds(file),
+            kinds: participants.default_kinds(),
             except: faults.except.iter().flat_map(|kinds| kinds.get_ref().clone()).collect(),
             max_down: value(&faults.max_down),
             max_actions: value(&faults.max_actions).unwrap_or(1),
@@ -216,10 +216,9 @@ struct FaultCandidates<'a> {
 impl FaultCandidates<'_> {
     /// Returns the kinds of faults for a story file that lists none: those that a durable server must survive, and those
     /// that the file has set up, such as upgrades.
-    fn default_kinds(&self, file: &File) -> Vec<Kind> {
-        use Kind::{Commands, Failovers, Links, Membership, Upgrades};
+    fn default_kinds(&self) -> Vec<Kind> {
+        use Kind::{Commands, Failovers, Membership, Upgrades};
         let mut kinds = [&DURABLE_KINDS[..], &[Commands, Membership, Failovers, Upgrades]].concat();
-        kinds.retain(|kind| *kind != Links || !checks_progress(file));
         kinds.retain(|kind| self.supports(*kind).is_ok());
         kinds
     }

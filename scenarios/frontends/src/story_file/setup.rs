@@ -8,7 +8,6 @@ use stormglass_check::{CheckSpec, CheckTable, Spelling};
 use stormglass_harness::cluster::PartialOutages;
 use stormglass_harness::internal::cluster::{CompiledInvariant, DEADLINE, Strictness};
 use stormglass_harness::internal::{SeedCondition, date, duration, recording};
-use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
 use stormglass_sim::inputs;
 use toml::Spanned;
@@ -118,11 +117,8 @@ impl Setup {
         let (mut nodes, clients) = (members("node", &file.node)?, members("client", &file.client)?);
         let storm = Storm::new(file, &nodes, &clients)?;
         let progress = file.check.as_ref().and_then(|table| table.get_ref().get(PROGRESS));
-        if nodes.is_empty() || storm.kinds.contains(&Kind::Links) {
-            forbid(
-                progress,
-                "`progress` needs nodes, and `kinds` without `links`, which may lose any message",
-            )?;
+        if nodes.is_empty() {
+            forbid(progress, "`progress` needs nodes")?;
         }
         let check = check(file, folder)?;
         Ok(Setup {

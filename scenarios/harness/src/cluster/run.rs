@@ -175,10 +175,7 @@ impl ClusterTest {
         if pace.pause.is_zero() {
             return Err("the `pause` of clients must not be zero, or virtual time might never pass".into());
         }
-        let mut weather = cluster.declare_actions(&reachable_servers)?;
-        if cluster.progress.is_some() && weather.has_defaults {
-            weather = weather.without(Kind::Links);
-        }
+        let weather = cluster.declare_actions(&reachable_servers)?;
         let monitor = |invariant: &super::Invariant| match invariant.clone().compile() {
             Ok(invariant) => Ok(InvariantMonitor::new(stage, invariant)),
             Err(error) => Err(printable(&format!("{error}\nin {invariant:?}"))),

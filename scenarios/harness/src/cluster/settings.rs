@@ -48,7 +48,7 @@ impl<A> Cluster<A> {
     }
 
     /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within
-    /// `limit`. The default faults then lack `links`, which may lose or delay any message.
+    /// `limit`. The time in which links lose or delay messages does not count, and a fault restarts it.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;

@@ -156,6 +156,14 @@ impl ActiveEffects {
         self.faults.borrow().values().flatten().any(|effect| !matches!(effect, Effect::Down(_)))
     }
 
+    pub(crate) fn has_lossy_link(&self) -> bool {
+        self.faults
+            .borrow()
+            .values()
+            .flatten()
+            .any(|effect| matches!(effect, Effect::Lossy(_, Setting::Loss(_))))
+    }
+
     pub(crate) fn has_wrong_clock(&self) -> bool {
         self.faults.borrow().values().flatten().any(|effect| matches!(effect, Effect::Clock(..)))
     }

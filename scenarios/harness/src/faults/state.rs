@@ -164,6 +164,8 @@ pub(crate) struct WorkloadProgress {
     pub(crate) is_stalled: bool,
     /// The total time of such waits in this storm.
     pub(crate) stalled_for: Duration,
+    /// The time until which the random faults of links may keep any message from arriving in time.
+    pub(crate) links_are_faulty_until: Duration,
 }
 
 impl WorkloadProgress {

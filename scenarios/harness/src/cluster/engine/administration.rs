@@ -56,9 +56,8 @@ impl Phases {
     /// Repeats each action that a timeout has cancelled. Only an attempt without faults shows whether it hangs.
     async fn repeat_timed_out_actions(&self, participants: &Participants) {
         let timed_out = self.faults.take_timed_out_actions();
-        // Wait for delayed requests of the cancelled actions, which could undo the repetitions below. A test with the
-        // check `progress` has no such delays.
-        if !timed_out.is_empty() && self.plan.progress.is_none() {
+        // Wait for delayed requests of the cancelled actions, which could undo the repetitions below.
+        if !timed_out.is_empty() {
             sleep(LATE).await;
         }
         for (name, target) in timed_out {

@@ -12,7 +12,7 @@ use crate::support::{SmallRng, span};
 const MAX_ABANDONED: u32 = 6;
 
 /// The name of the fault in results.
-const FAULT: &str = "abandoned call";
+pub(super) const FAULT: &str = "abandoned call";
 
 /// The state of one client.
 #[derive(Default)]

@@ -27,10 +27,7 @@ impl Phases {
     }
 
     fn warn_of_left_out_kinds(&self, weather: &Weather) {
-        let mut left_out = weather.left_out();
-        // The check `progress` does not allow the loss of messages.
-        left_out.retain(|kind| *kind != Kind::Links || self.plan.progress.is_none());
-        let names: Vec<_> = left_out.into_iter().map(Kind::written).collect();
+        let names: Vec<_> = weather.left_out().into_iter().map(Kind::written).collect();
         if !names.is_empty() {
             self.evidence.warn(Remark::LeftOutFaults { kinds: &names.join(", ") });
         }

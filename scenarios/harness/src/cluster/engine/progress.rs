@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::{Participants, Phases, Server};
+use super::{Participants, Phases, Server, cancellation};
 use crate::faults::topology::is_majority;
 use crate::outcome::Remark;
 use crate::support::span;
@@ -52,7 +52,11 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
         for &one in &working {
             state.extend(working.iter().map(|other| u64::from(are_connected(one, *other))));
         }
-        if state != previous_state {
+        // A call that its client has abandoned had no time to succeed.
+        state.extend(world.activity(|activity| activity.faults.get(cancellation::FAULT).copied()));
+        // Faulty links may stop a correct majority for as long as they last, unless the system sends no messages.
+        let has_traffic = || nodes().any(|node| world.traffic_of(node).received > 0);
+        if state != previous_state || faults.has_faulty_links() && has_traffic() {
             (stable_since, previous_state) = (world.now(), state);
         }
         let call_times = &answers.borrow().unacknowledged_writes;

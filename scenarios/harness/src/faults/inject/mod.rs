@@ -36,6 +36,7 @@ use super::active::{self, ActiveEffects};
 use super::idle::IdlePeriods;
 use super::log::FinishedWait;
 use super::past::PastEvents;
+use super::plan::LATE;
 use super::planner::{Planner, StormView};
 use super::state::StormState;
 use super::step::{Fault, FaultOrigin, PlanStep, Script};
@@ -195,6 +196,7 @@ impl Injector {
         self.shared.borrow_mut().progress.wants_reads = script.wants_reads;
         self.shared.borrow_mut().progress.stalled_for = Duration::ZERO;
         let this = Rc::new(self);
+        this.note_faulty_links(script, Duration::MAX);
         let _event_counter = this.script_index.is_some().then(|| this.clone().count_events());
         active::begin_rates(this.world, &this.topology, &script.rates);
         // Faults that may target the leader need samples of the traffic, from which it is guessed.
@@ -207,8 +209,16 @@ impl Injector {
             storm.await;
         }
         active::end_all(this.world, &this.topology, &this.active);
+        // The last messages of the storm may still be in flight, and hold up their connections.
+        this.note_faulty_links(script, this.world.now() + LATE);
         this.shared.borrow_mut().progress.wants_reads = false;
         this.restart_after_storm().await;
+    }
+
+    fn note_faulty_links(&self, script: &Script, until: Duration) {
+        if script.rates.link.is_some() {
+            self.shared.borrow_mut().progress.links_are_faulty_until = until;
+        }
     }
 
     /// Takes the steps of one planner outside of a storm, and returns when its faults have ended.

@@ -191,9 +191,9 @@ fn draw_rates(
     }
     // TCP discards copies, and one late segment stops its whole connection.
     let uses_tcp = topology.servers.iter().any(|server| world.has_ever_listened(*server));
-    if weather.has(Kind::Links) && !inputs.checks_progress && rng.percent(if uses_tcp { 4 } else { 40 }) {
+    if weather.has(Kind::Links) && rng.percent(if uses_tcp { 4 } else { 40 }) {
         rates.link = Some(draw_late_messages(uses_tcp, rng));
-    } else if weather.has(Kind::Links) && !inputs.checks_progress && !uses_tcp && rng.percent(20) {
+    } else if weather.has(Kind::Links) && !uses_tcp && rng.percent(20) {
         rates.link = Some(racing_copies());
     }
 }

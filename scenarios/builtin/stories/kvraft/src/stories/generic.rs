@@ -107,7 +107,11 @@ fn operate(stage: &Stage, cluster: Cluster, focus: Focus, count: u64) -> Cluster
     let (applied, draw) = (async |server| Ok(status(server).await?.applied), stage.world().stream("orders"));
     match focus {
         Focus::Convergence => cluster.converges(applied),
-        Focus::Progress => cluster.converges(applied).progress(Duration::from_secs(4)),
+        Focus::Progress => {
+            // Each abandoned call would restart the time of the check.
+            stage.condition("cancellation", "off");
+            cluster.converges(applied).progress(Duration::from_secs(4))
+        }
         Focus::Membership => cluster.converges(applied).membership(Membership::default().keep_data(), change),
         Focus::Reconfiguration => cluster
             .converges(async move |server| Ok(status_of_member(server, count).await?.configuration))

@@ -85,6 +85,10 @@ pub fn cluster_test(servers: &RaftCluster, weather: Weather) -> Cluster {
     let mut weather = weather.with(Kind::Delays).max_down(stage.setting("max down", [1, 2, 9]));
     if focus(stage) != Focus::Progress {
         weather = weather.running_clocks();
+    } else {
+        // The check does not count the time of these faults, and the other seeds have them.
+        weather = weather.without(Kind::Links);
+        stage.condition("cancellation", "off");
     }
     if servers.has_wipes {
         weather = weather.with(Kind::Wipes);

@@ -166,6 +166,12 @@ impl FaultControl {
         progress.stalled_for += interval;
     }
 
+    /// Returns whether a fault of links may lose or delay a message between nodes that are connected.
+    pub(crate) fn has_faulty_links(&self) -> bool {
+        let storm = self.storm.borrow();
+        self.world.now() < storm.progress.links_are_faulty_until || storm.active.has_lossy_link()
+    }
+
     pub(crate) fn unfreeze(&self) {
         self.with(|storm| storm.progress.is_stalled = false);
     }

@@ -105,9 +105,9 @@ impl FaultControl {
             facts,
         );
         let no_links = (!weather.has(Kind::Links)).then_some("the faults do not include `links`");
-        conditions.draw_unless(application.or(progress).or(no_links), Dimension::Network, facts);
+        conditions.draw_unless(application.or(no_links), Dimension::Network, facts);
         let own_work = (!has_workload).then_some("the clients perform no generated operations");
-        conditions.draw_unless(progress.or(own_work), Dimension::Cancellation, facts);
+        conditions.draw_unless(own_work, Dimension::Cancellation, facts);
         // Clients that can vary their load draw it at their first step, which withdraws this.
         conditions.skip(
             Dimension::Load,
