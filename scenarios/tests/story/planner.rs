@@ -143,6 +143,25 @@ async fn a_leader_that_clients_cannot_reach_is_no_stall(stage: Stage) {
     cluster.progress(storm / 4).run(Workload::kv(), call).await;
 }
 
+/// The one client waits longer than the limit for the server that is down, while the others would answer at once.
+#[story(seeds = 4, from = 1, native = true)]
+async fn a_client_that_waits_for_a_lost_server_is_no_stall(stage: Stage) {
+    let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));
+    let nodes = ["n1", "n2", "n3"].map(|name| world.node(name, std::future::pending::<()>));
+    let storm = Duration::from_secs(40);
+    let cluster = stage.cluster().servers("n", nodes).weather(Weather::lasting(storm, storm)).clients(1);
+    let call = async move |server, op| match op {
+        _ if server == 1 && (storm / 8..storm * 7 / 8).contains(&world.now()) => {
+            world.pause(nodes[0]);
+            std::future::pending().await
+        }
+        KvOp::Get { key } => Ok(data.borrow().get(&key).cloned()),
+        KvOp::Put { key, value } => Ok(data.borrow_mut().insert(key, value).and(None)),
+    };
+    let limit = Duration::from_secs(1);
+    cluster.timeout(2 * limit).progress(limit).run(Workload::kv(), call).await;
+}
+
 #[story(seeds = 4, native = true)]
 async fn default_faults(stage: Stage) {
     let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));

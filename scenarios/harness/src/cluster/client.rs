@@ -56,6 +56,7 @@ pub(super) struct RustClient<C, Op, Reply> {
 impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
     /// Creates the client with this number, from 1. Clients begin at different servers.
     pub(super) fn new(shared: &Rc<ClientSetup<C, Op, Reply>>, number: u64) -> Self {
+        shared.meter.choose_among(&shared.servers);
         RustClient {
             shared: shared.clone(),
             name: format!("c{number}"),
@@ -157,6 +158,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
             let request = self.attempt(op, sent_at, error.ending, error_source);
             meter.add_request_and_readiness(host, server, &request);
             if only.is_none() {
+                meter.note_failure(server, &request);
                 self.switch_to_next_server();
             }
             tries_left -= 1;

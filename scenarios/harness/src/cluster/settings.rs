@@ -48,7 +48,8 @@ impl<A> Cluster<A> {
     }
 
     /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within
-    /// `limit`. The time in which links lose or delay messages does not count, and a fault restarts it.
+    /// `limit`. The time in which links lose or delay messages does not count, and a fault restarts it. A run fails
+    /// only once each server of the majority has failed a write after the limit.
     ///
     /// ```
     /// # use stormglass_harness::cluster::*;

@@ -30,6 +30,8 @@ pub struct OpMeter {
     seen_messages: RefCell<BTreeMap<[NodeId; 2], u64>>,
     /// For the node of each client, the server that it has asked last.
     latest_servers: RefCell<BTreeMap<NodeId, NodeId>>,
+    /// For each server among which the test chooses for its clients, when the writes were sent that it has failed.
+    pub(super) failed_writes: RefCell<BTreeMap<NodeId, Vec<Duration>>>,
 }
 
 impl OpMeter {
@@ -42,6 +44,7 @@ impl OpMeter {
             servers: RefCell::default(),
             seen_messages: RefCell::default(),
             latest_servers: RefCell::default(),
+            failed_writes: RefCell::default(),
         }
     }
 
@@ -143,6 +146,20 @@ impl OpMeter {
         let name = self.stage.world().name(server);
         self.with(|availability| availability.add_request(&name, request, has_replied));
         self.count(server, request.ending);
+    }
+
+    /// Declares that the test, and not a client of the system, chooses which of these servers gets each request.
+    pub(in crate::cluster) fn choose_among(&self, servers: &[NodeId]) {
+        for server in servers {
+            self.failed_writes.borrow_mut().entry(*server).or_default();
+        }
+    }
+
+    /// Notes that one of these servers has not answered an ordinary request, for the check `progress`.
+    pub(in crate::cluster) fn note_failure(&self, server: NodeId, request: &Attempt) {
+        if request.access != DataAccess::Read {
+            self.failed_writes.borrow_mut().entry(server).or_default().push(request.during.start);
+        }
     }
 
     /// Adds a request like `add_request`, and marks the server as ready if it has answered over the network. This is

@@ -14,6 +14,9 @@ use crate::support::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
 
+/// How much longer the faults may stay frozen after the limit, so that clients with long timeouts reach every server.
+const TIME_TO_ASK_ALL: Duration = Duration::from_secs(30);
+
 /// Watches the run, and fails it if a connected majority acknowledges no write for the time `limit`.
 ///
 /// Each poll finds the servers that work, and how long writes have failed since these or their links last changed. If
@@ -66,8 +69,9 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
             [first, .., last] => *last - *first,
             _ => Duration::ZERO,
         };
+        let extension = if waited < limit { Duration::ZERO } else { TIME_TO_ASK_ALL };
         let is_suspicious = call_times.first().is_some_and(|first| {
-            suspicious_waits.contains(&(world.now() - *first))
+            (suspicious_waits.start..suspicious_waits.end + extension).contains(&(world.now() - *first))
                 && !stage.context().clients.waits_for_removed_steps(*first)
         }) && !faults.has_wrong_clock();
         // A freeze lasts only until the next poll, unless it is renewed below.
@@ -83,9 +87,9 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
         let mut awake = nodes().filter(|node| world.is_up(*node) && !world.is_paused(*node));
         if awake.clone().any(may_lead_unseen) {
             stable_since = world.now();
-        } else if waited < limit {
+        } else if waited < limit || !has_asked_all(&phases, &majority, call_times[0], limit) {
             // Few systems replace a leader that is only slow, so such a fault ends as planned.
-            if awake.all(|node| faults.fault_of(node).is_none()) {
+            if is_suspicious && awake.all(|node| faults.fault_of(node).is_none()) {
                 faults.freeze(INTERVAL);
             }
         } else if warn_of_guessed_replica(&phases, &servers, &majority) {
@@ -95,6 +99,16 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
             return report(&phases, &majority, &waiting, limit, stable_since);
         }
     }
+}
+
+/// Returns whether each server of the majority has failed a write that was sent `limit` after the first such write
+/// `since` a time. Until then, the clients may only have waited for servers that cannot help. Clients that choose their
+/// servers themselves are a part of the system, so nothing is required for them.
+fn has_asked_all(phases: &Phases, majority: &[NodeId], since: Duration, limit: Duration) -> bool {
+    let failed_writes = phases.meter.failed_writes.borrow();
+    let of_servers = || majority.iter().filter_map(|server| failed_writes.get(server));
+    let first = of_servers().flatten().filter(|sent| **sent >= since).min();
+    of_servers().all(|times| first.is_some_and(|first| times.iter().any(|sent| *sent >= *first + limit)))
 }
 
 /// Records a warning and returns `true` if a server outside the majority was only guessed to be a replica. It may
