@@ -17,6 +17,7 @@ mod endings;
 mod failing;
 mod failures;
 mod forks;
+mod last_read;
 mod load_errors;
 mod memory;
 mod native_store;

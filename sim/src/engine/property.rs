@@ -136,8 +136,13 @@ pub(crate) fn found(kind: FindingKind, message: String, backtrace: Option<String
     CONTEXT.with(|context| {
         let world = &mut *context.world.borrow_mut();
         let node = context.node.get();
-        world.record(code::FINDING, node, kind as u64, name_hash(&message), |line, _| {
+        world.record(code::FINDING, node, kind as u64, name_hash(&message), |line, world| {
             line.text("kind", &kind.to_string()).text("message", &message);
+            if let (FindingKind::Panic | FindingKind::Always, Some(sent)) =
+                (kind, world.net.messages.last_read(node))
+            {
+                line.field("read", sent);
+            }
         });
         let name = (node != crate::NodeId::WORLD).then(|| world.node_name(node).to_owned());
         let at = std::time::Duration::from_nanos(world.now);

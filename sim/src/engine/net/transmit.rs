@@ -336,6 +336,7 @@ impl WorldState {
             line.text("from", world.node_name(from)).field("sent", sent);
             describe(line, world, label, size);
         });
+        self.net.messages.watch_reads(to);
         self.cover_delivery(from, to, label);
     }
 

@@ -1,6 +1,7 @@
 //! The messages that are in flight or wait for their receiver.
 
 use super::{Buffer, Header, Message};
+use crate::NodeId;
 
 /// The end of a linked list of messages.
 const NIL: u32 = u32::MAX;
@@ -14,6 +15,8 @@ pub(crate) struct Messages {
     slots: Vec<Slot>,
     /// The first free slot.
     free: u32,
+    /// For each node, the number of the event that sent the message which it has read last. It is empty without a trace.
+    last_read: Vec<u64>,
 }
 
 struct Slot {
@@ -60,13 +63,14 @@ impl Inbox {
 
 impl Messages {
     pub(crate) const fn new() -> Messages {
-        Messages { slots: Vec::new(), free: NIL }
+        Messages { slots: Vec::new(), free: NIL, last_read: Vec::new() }
     }
 
     /// Frees all slots. The free list is then in ascending order, so that a world does not depend on earlier
     /// ones.
     pub(crate) fn clear(&mut self) {
         self.free = NIL;
+        self.last_read.clear();
         for (index, slot) in self.slots.iter_mut().enumerate().rev() {
             slot.release(index as u32, &mut self.free);
         }
@@ -111,6 +115,7 @@ impl Messages {
     #[inline]
     pub(crate) fn exchange_payload(&mut self, index: u32, buffer: Buffer) -> Buffer {
         let slot = &mut self.slots[index as usize];
+        note_read(&mut self.last_read, &slot.message.header);
         slot.next = std::mem::replace(&mut self.free, index);
         std::mem::replace(&mut slot.message.payload, buffer)
     }
@@ -152,8 +157,26 @@ impl Messages {
         let index = inbox.first;
         let slot = self.slots.get_mut(index as usize)?;
         inbox.advance(slot.next);
+        note_read(&mut self.last_read, &slot.message.header);
         let result = read(&slot.message);
         slot.release(index, &mut self.free);
         Some(result)
+    }
+
+    /// Remembers from now on which datagram, request or reply a node has read last.
+    pub(crate) fn watch_reads(&mut self, node: NodeId) {
+        self.last_read.resize(self.last_read.len().max(node.index() + 1), 0);
+    }
+
+    /// Returns the number of the event that sent that message.
+    pub(crate) fn last_read(&self, node: NodeId) -> Option<u64> {
+        self.last_read.get(node.index()).copied().filter(|sent| *sent != 0)
+    }
+}
+
+#[inline(always)]
+fn note_read(last_read: &mut [u64], header: &Header) {
+    if let Some(last) = last_read.get_mut(header.to.index()) {
+        *last = header.sent;
     }
 }

@@ -132,6 +132,8 @@ pub(super) struct EventDetail<'a> {
     pub(super) error: Cow<'a, str>,
     #[serde(borrow)]
     pub(super) level: Cow<'a, str>,
+    /// For a finding, the id of the send of the message that its node has read last.
+    pub(super) read: Option<u64>,
     pub(super) offset: u64,
     pub(super) len: u64,
     pub(super) from_port: u64,

@@ -22,6 +22,9 @@ const MAX_OPERATIONS: usize = 6;
 const LATEST_OF_NODE: usize = 5;
 const LATEST: usize = 16;
 
+/// The least score of the message that a failing node has read last. It is high enough for the step to be shown.
+const LAST_READ: f64 = 20.0;
+
 /// Changes the scores of steps, which are in the order of their first events.
 pub(super) fn rescore(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let end = steps.partition_point(|step| step.first <= run.failure.event);
@@ -43,6 +46,16 @@ pub(super) fn rescore(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     raise_latest(steps);
     lower_repetitions(run, steps);
     retries::raise(run, steps, &witness_values);
+    raise_last_read(run, steps);
+}
+
+/// Shows the message that a node read last before it failed. With a backlog, another one has woken the node.
+fn raise_last_read(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
+    let Some(id) = run.trace.detail(run.failure.event).read else { return };
+    let is_read = |message: &usize| run.trace.events[run.messages.all[*message].sent].id == id;
+    for step in steps.iter_mut().filter(|step| step.messages.iter().any(is_read)) {
+        step.score = step.score.max(LAST_READ);
+    }
 }
 
 /// Returns `weight` for rank 0, and less for later ranks: half of it at `half_rank`.
