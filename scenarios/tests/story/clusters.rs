@@ -66,6 +66,13 @@ fn the_list_shows_repeated_and_refused_writes() {
 }
 
 #[test]
+fn the_table_of_bugs_says_what_went_wrong() {
+    let folder = tempfile::tempdir().unwrap();
+    run(folder.path(), &["stormglass", "bugs", "story/clusters/a_list", "--bug", "appends-twice"])
+        .has(0, &["the history is not linearizable"]);
+}
+
+#[test]
 fn a_cluster_that_never_answers_is_explained_by_the_clients_errors() {
     run_story("a_list", Some("never-ready"))
         .has(2, &["there was no fault", "c1: server 3 failed: no quorum yet"]);

@@ -28,6 +28,7 @@ fn a_story_runs_in_a_campaign() {
     assert_eq!(result["stories"][0]["holds"], 4, "{result}");
     run(folder.path(), &["stormglass", "determinism", "story/passing/nodes", "--seeds", "2"]).has(0, &[]);
     run(folder.path(), &["stormglass", "explore", "story/passing/nodes"]).has(64, &["`native = true`"]);
+    run(folder.path(), &["stormglass", "--help"]).has(0, &["fuzz", "shrink"]);
     run(folder.path(), &["stormglass", "--list"]).has(0, &["0 tests"]);
 }
 

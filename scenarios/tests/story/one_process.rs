@@ -69,6 +69,19 @@ async fn an_exit_fails() {
 }
 
 #[story(seeds = 1)]
+#[ignore = "part of another test"]
+fn aborts() {
+    std::process::abort();
+}
+
+#[test]
+fn an_abort_fails_and_is_no_fault() {
+    let folder = tempfile::tempdir().unwrap();
+    run(folder.path(), &["stormglass", "fuzz", "story/one_process/aborts", "--seeds", "1"])
+        .has(1, &["FAILED. 1 run\n"]);
+}
+
+#[story(seeds = 1)]
 #[should_panic(expected = "DEADLOCK")]
 async fn a_deadlock_fails() {
     std::future::pending::<()>().await;

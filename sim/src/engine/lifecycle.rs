@@ -267,7 +267,8 @@ pub(crate) fn stop(node: NodeId, death: StopKind) {
                 StopKind::Exit => "exit",
                 StopKind::PowerLoss => "power off",
             };
-            if death != StopKind::Exit {
+            // After a finding, the node has died of its own panic or abort, which is no injected fault.
+            if death != StopKind::Exit && !context.stop.get() {
                 world.record_stop(node, if death == StopKind::Crash { "crash" } else { "power loss" });
             }
             world.end_lines(node);

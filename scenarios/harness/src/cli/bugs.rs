@@ -13,9 +13,10 @@ use super::progress::Progress;
 use super::{args, select};
 use crate::campaign::{Pool, RunRequest, Schedules, Workers};
 use crate::outcome::{RunResult, Verdict};
+use crate::report::title;
 use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::{CommandError, CommandResult, counted, print_json, print_line};
+use crate::support::{CommandError, CommandResult, counted, print_json, print_line, printable};
 
 #[derive(Args)]
 pub(crate) struct BugsCommand {
@@ -56,6 +57,9 @@ struct BugSearch {
     /// The check that reported the bug, with the violated claim.
     #[serde(skip_serializing_if = "Option::is_none")]
     oracle: Option<String>,
+    /// What went wrong, for the table. A claim alone would read as if it held.
+    #[serde(skip)]
+    title: Option<String>,
     /// The number of seeds until the bug was caught, or that a harmless variant passed.
     #[serde(skip_serializing_if = "Option::is_none")]
     seeds: Option<u64>,
@@ -160,6 +164,7 @@ impl BugSearch {
             self.caught = true;
             self.seeds = Some(index as u64 + 1);
             self.oracle = outcome.violation().map(|violation| violation.portable_signature());
+            self.title = outcome.failures.first().map(|failure| printable(&title(failure, &outcome)));
             self.schedule = Some(outcome.schedule);
             self.weather = outcome.weather;
         } else if self.harmless {
@@ -174,11 +179,11 @@ fn table(searches: &[BugSearch]) -> String {
     let story_width = searches.iter().map(|search| search.story.len()).max().unwrap_or(0);
     let mut text = String::new();
     for search in searches {
-        let result = match (search.seeds.map(|seeds| counted(seeds, "seed")), &search.oracle) {
-            (Some(seeds), Some(oracle)) if search.harmless => {
-                format!("{} after {seeds}  {oracle}", "flagged, though harmless".red())
+        let result = match (search.seeds.map(|seeds| counted(seeds, "seed")), &search.title) {
+            (Some(seeds), Some(title)) if search.harmless => {
+                format!("{} after {seeds}  {title}", "flagged, though harmless".red())
             }
-            (Some(seeds), Some(oracle)) => format!("{} after {seeds}  {oracle}", "caught".green()),
+            (Some(seeds), Some(title)) => format!("{} after {seeds}  {title}", "caught".green()),
             (Some(seeds), None) => format!("{} {seeds}, as a harmless variant must", "survived".green()),
             (None, _) => format!("{} in {} seeds", "missed".red(), search.started_seeds),
         };

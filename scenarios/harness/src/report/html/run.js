@@ -50,7 +50,7 @@ function head() {
   if (folded.length) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, plural(folded.length, 'more line')), element('code', {}, folded.join('\n'))));
   if (data.whole_witness) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, 'Show full values'), element('code', {}, data.whole_witness)));
   if (data.failures.length) showFailures();
-  else if (data.violated && data.violated !== $('title').textContent) fact('Failed check', element('b', {}, data.violated.replaceAll('_', ' ')));
+  else if (data.violated && data.violated !== $('title').textContent) fact('Failed check', element('b', {}, data.violated));
   if (data.other_failures.length) fact('Also failed', ...data.other_failures.map(title => element('div', {}, title)));
   if (data.claim && !data.failures.length) fact('Story', element('span', { class: 'quiet' }, data.claim));
   if (data.clues.length) clues();

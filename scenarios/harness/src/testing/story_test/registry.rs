@@ -34,8 +34,8 @@ impl StoryTest {
         }
         if let [name, keyword, command @ ..] = &arguments()[..]
             && keyword == KEYWORD
-            // Without a command after it, the keyword is an ordinary filter for test names.
-            && command.first().is_some_and(|word| !word.as_encoded_bytes().starts_with(b"-"))
+            // Without a command or a request for help after it, the keyword is an ordinary filter for test names.
+            && command.first().is_some_and(|word| word == "--help" || word == "-h" || !word.as_encoded_bytes().starts_with(b"-"))
         {
             // `cargo test -q` adds this for the test runner.
             let command = command.strip_suffix(&["--quiet".into()]).unwrap_or(command);
