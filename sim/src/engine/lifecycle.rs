@@ -195,6 +195,10 @@ fn end_main(node: NodeId, result: Result<(), String>) {
     for task in removed {
         executor::dispose(node, task);
     }
+    // `World::wait` may be waiting for this.
+    let mut wakers = Vec::new();
+    CONTEXT.with(|context| context.world.borrow_mut().nodes[node.index()].signal.drain_into(&mut wakers));
+    wakers.into_iter().for_each(std::task::Waker::wake);
 }
 
 /// Records the error with which the main function of a node has ended.
@@ -263,7 +267,8 @@ pub(crate) fn stop(node: NodeId, death: StopKind) {
                 StopKind::Exit => "exit",
                 StopKind::PowerLoss => "power off",
             };
-            if death != StopKind::Exit {
+            // After a finding, the node has died of its own panic or abort, which is no injected fault.
+            if death != StopKind::Exit && !context.stop.get() {
                 world.record_stop(node, if death == StopKind::Crash { "crash" } else { "power loss" });
             }
             world.end_lines(node);

@@ -7,12 +7,15 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::{Participants, Phases, Server};
+use super::{Participants, Phases, Server, cancellation};
 use crate::faults::topology::is_majority;
 use crate::outcome::Remark;
 use crate::support::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
+
+/// How much longer the faults may stay frozen after the limit, so that clients with long timeouts reach every server.
+const TIME_TO_ASK_ALL: Duration = Duration::from_secs(30);
 
 /// Watches the run, and fails it if a connected majority acknowledges no write for the time `limit`.
 ///
@@ -52,7 +55,11 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
         for &one in &working {
             state.extend(working.iter().map(|other| u64::from(are_connected(one, *other))));
         }
-        if state != previous_state {
+        // A call that its client has abandoned had no time to succeed.
+        state.extend(world.activity(|activity| activity.faults.get(cancellation::FAULT).copied()));
+        // Faulty links may stop a correct majority for as long as they last, unless the system sends no messages.
+        let has_traffic = || nodes().any(|node| world.traffic_of(node).received > 0);
+        if state != previous_state || faults.has_faulty_links() && has_traffic() {
             (stable_since, previous_state) = (world.now(), state);
         }
         let call_times = &answers.borrow().unacknowledged_writes;
@@ -62,8 +69,9 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
             [first, .., last] => *last - *first,
             _ => Duration::ZERO,
         };
+        let extension = if waited < limit { Duration::ZERO } else { TIME_TO_ASK_ALL };
         let is_suspicious = call_times.first().is_some_and(|first| {
-            suspicious_waits.contains(&(world.now() - *first))
+            (suspicious_waits.start..suspicious_waits.end + extension).contains(&(world.now() - *first))
                 && !stage.context().clients.waits_for_removed_steps(*first)
         }) && !faults.has_wrong_clock();
         // A freeze lasts only until the next poll, unless it is renewed below.
@@ -79,9 +87,9 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
         let mut awake = nodes().filter(|node| world.is_up(*node) && !world.is_paused(*node));
         if awake.clone().any(may_lead_unseen) {
             stable_since = world.now();
-        } else if waited < limit {
+        } else if waited < limit || !has_asked_all(&phases, &majority, call_times[0], limit) {
             // Few systems replace a leader that is only slow, so such a fault ends as planned.
-            if awake.all(|node| faults.fault_of(node).is_none()) {
+            if is_suspicious && awake.all(|node| faults.fault_of(node).is_none()) {
                 faults.freeze(INTERVAL);
             }
         } else if warn_of_guessed_replica(&phases, &servers, &majority) {
@@ -91,6 +99,16 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
             return report(&phases, &majority, &waiting, limit, stable_since);
         }
     }
+}
+
+/// Returns whether each server of the majority has failed a write that was sent `limit` after the first such write
+/// `since` a time. Until then, the clients may only have waited for servers that cannot help. Clients that choose their
+/// servers themselves are a part of the system, so nothing is required for them.
+fn has_asked_all(phases: &Phases, majority: &[NodeId], since: Duration, limit: Duration) -> bool {
+    let failed_writes = phases.meter.failed_writes.borrow();
+    let of_servers = || majority.iter().filter_map(|server| failed_writes.get(server));
+    let first = of_servers().flatten().filter(|sent| **sent >= since).min();
+    of_servers().all(|times| first.is_some_and(|first| times.iter().any(|sent| *sent >= *first + limit)))
 }
 
 /// Records a warning and returns `true` if a server outside the majority was only guessed to be a replica. It may
