@@ -5,6 +5,7 @@
 //! other streams change. A smaller run, or *candidate*, is accepted only if it fails with the same verdict and
 //! signature. [`storm`] first shortens the run, for which it may change the seed. [`passes`] lists all steps in order.
 
+mod cancellations;
 mod candidates;
 mod ddmin;
 mod goal;

@@ -147,6 +147,7 @@ fn calm_everything(shrinker: &mut Shrinker<'_>) -> PassResult {
         |shrinker| shrinker.calm_all_streams(),
         |shrinker| shrinker.end_earlier(),
         |shrinker| shrinker.calm_single_decisions(|_| true),
+        |shrinker| shrinker.remove_retried_cancellations(),
     ];
     let until_ns = shrinker.candidates.base_request().until_ns;
     let before = (shrinker.overrides.clone(), shrinker.all_overridden);
