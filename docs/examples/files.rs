@@ -37,7 +37,7 @@ async fn client(server: u64, op: KvOp) -> Result<Option<String>, OpError> {
     Ok((!value.is_empty()).then(|| value.to_owned()))
 }
 
-#[stormglass::story(workers = 2)]
+#[stormglass::story]
 #[should_panic(expected = "NOT LINEARIZABLE")]
 async fn no_write_is_lost(stage: Stage) {
     stage.cluster().processes("n", 1, server).run(Workload::kv(), client).await;

@@ -30,7 +30,7 @@ pub use stormglass_frontends::cli;
 pub use stormglass_harness::{
     Call, Client, Finding, History, Operations, Outcome, ReadResult, Seeds, Stage, Step, Story, Tested,
     Verdict, Violation, ViolationKind, Weather, WriteResult, check, cluster, lies, linearizable,
-    maybe_cancel, story, weather,
+    maybe_cancel, story, use_fair_schedule, weather,
 };
 #[cfg(feature = "labs")]
 pub use stormglass_labs as labs;

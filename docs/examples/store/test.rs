@@ -14,7 +14,7 @@ async fn client(server: u64, op: KvOp) -> Result<Option<String>, OpError> {
     }
 }
 
-#[stormglass::story(workers = 2)]
+#[stormglass::story]
 #[ignore = "another test runs it"]
 async fn clients_see_one_copy(stage: Stage) {
     let cluster = stage.cluster().processes("n", 3, store::serve);
@@ -23,7 +23,7 @@ async fn clients_see_one_copy(stage: Stage) {
 
 use stormglass::cluster::Invariant;
 
-#[stormglass::story(workers = 2)]
+#[stormglass::story]
 #[ignore = "another test runs it"]
 async fn servers_apply_one_log(stage: Stage) {
     let same_entries = Invariant::one(r"applies entry (?<index>\d+): (?<entry>.*)", "entry").per(["index"]);

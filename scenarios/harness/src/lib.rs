@@ -80,7 +80,7 @@ pub use stormglass_sim as sim;
 pub use campaign::stored::{Finding, Outcome};
 pub use outcome::{ActionCounts, Operations, Tested, Verdict, Violation, ViolationKind};
 pub use story::cancellation::maybe_cancel;
-pub use story::clients::{Client, Step};
+pub use story::clients::{Client, Step, use_fair_schedule};
 pub use story::history::{Call, History, linearizable};
 pub use story::kv_history::{ReadResult, WriteResult};
 pub use story::stage::Stage;

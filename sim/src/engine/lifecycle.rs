@@ -53,6 +53,8 @@ pub(crate) struct Node {
     pub(crate) starts: u64,
     /// The number of its threads that have passed a preemption point, over all starts.
     pub(crate) preempted_threads: u32,
+    /// The time until which the stalls of these threads have used up their share.
+    pub(crate) stalls_charged_until: u64,
     /// The error with which the main function ended since the last start, and its time.
     pub(crate) error: Option<(u64, String)>,
     /// The tasks that wait for the signal to terminate.
@@ -95,6 +97,7 @@ impl Node {
             next_port: 0,
             starts: 0,
             preempted_threads: 0,
+            stalls_charged_until: 0,
             error: None,
             signal: Waiters::default(),
             terminations: 0,

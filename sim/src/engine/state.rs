@@ -46,9 +46,7 @@ pub(crate) struct Watcher {
 pub(crate) struct Stalls {
     /// Their sum, in nanoseconds.
     pub(crate) total: u64,
-    /// The time until which the stalls at points so far have used up their share of the run.
-    pub(crate) charged_until: u64,
-    /// The end of the latest such stall.
+    /// The end of the latest stall at a preemption point.
     pub(crate) last_end: u64,
     /// Whether a thread has passed so many points without a rest that it probably spins.
     pub(crate) has_spinning_thread: bool,
@@ -57,8 +55,7 @@ pub(crate) struct Stalls {
 }
 
 impl Stalls {
-    const NONE: Stalls =
-        Stalls { total: 0, charged_until: 0, last_end: 0, has_spinning_thread: false, have_ended: false };
+    const NONE: Stalls = Stalls { total: 0, last_end: 0, has_spinning_thread: false, have_ended: false };
 
     /// Allows no more long stalls. Returns whether this ends them, and there were any.
     pub(crate) fn end(&mut self) -> bool {

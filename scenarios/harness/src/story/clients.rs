@@ -4,7 +4,7 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_sim::{NodeId, time};
+use stormglass_sim::{NodeId, World, guard, node, time};
 
 use super::context::ConditionInputs;
 use super::stage::Stage;
@@ -100,6 +100,14 @@ impl Step {
     /// Returns a text that no other step of the run has, as a value to write: `c1.4`.
     pub fn unique(&self) -> &str {
         &self.unique
+    }
+}
+
+/// Rules out long stalls of threads from now on, as [`Stage::use_fair_schedule`] does, in a test that has no stage. Threads
+/// are still preempted, for a microsecond. Outside of a simulation it does nothing.
+pub fn use_fair_schedule() {
+    if node::is_simulated() {
+        guard::unguarded(|| World::of_this_thread().default_schedule());
     }
 }
 

@@ -35,10 +35,10 @@ const BUSY_MOST: Duration = Duration::from_millis(500);
 /// The nanoseconds of waiting that make up for being busy once.
 const REST: u64 = 50_000;
 
-/// The stalls of a run take at most this many nanoseconds at once, and beyond that a quarter of its time. So they delay work
-/// by less than 25 ms within any 50 ms.
-const STALL_BURST: u64 = 10_000_000;
-const STALL_SHARE: u64 = 4;
+const LONGEST_STALL: u64 = 1 << 22;
+/// The long stalls of a node take at most twice [`LONGEST_STALL`] at once, and beyond that this fraction of the time. So they
+/// delay its work by less than 20 ms within any 50 ms.
+const STALL_SHARE: u64 = 5;
 
 /// The nanoseconds of a stall beyond that allowance, or under a fair schedule. The others still run until they wait.
 const SHORTEST_STALL: u64 = Overrides::SHORTEST_STALL;
@@ -50,25 +50,34 @@ const DENSE_DECISIONS: u64 = 32;
 struct Policy {
     /// Distances are log-uniform, at first below two to this power.
     distance_bits: u32,
-    /// How many of four switches are stalls.
+    /// How many of four short switches let the others run until they wait. The rest let one of them run.
     stalls: u64,
+    /// One in this many switches is a long stall. Frequent ones use up the allowance at the first points after each wait.
+    long_one_in: u64,
 }
 
 impl Policy {
     fn of(world: &WorldState) -> Policy {
         let mut dice = Dice::new(world.chance.hash_key());
-        Policy { distance_bits: 3 + dice.below(7) as u32, stalls: 1 + dice.below(4) }
+        Policy {
+            distance_bits: knob(0) as u32 + dice.below(knob(1)) as u32,
+            stalls: 1 + dice.below(4),
+            long_one_in: dice.power(1, knob(3) as u32),
+        }
     }
 
     /// Returns the points before the decision that has these bits, and this many before it.
     fn distance(&self, bits: u64, decisions: u64) -> u64 {
-        Dice::new(!bits).power(0, self.distance_bits + (1 + decisions / DENSE_DECISIONS).ilog2())
+        Dice::new(!bits).power(0, self.distance_bits + (1 + decisions / knob(2)).ilog2())
     }
 
-    /// Returns the value of a decision. Stalls take from 1 µs to 4 ms.
+    /// Returns the value of a decision. Long stalls take from 0.5 to 4 ms, so that another request may arrive.
     fn switch(&self, bits: u64) -> u64 {
         let mut dice = Dice::new(bits);
-        if dice.below(4) < self.stalls { dice.power(10, 22) } else { YIELD }
+        if dice.below(self.long_one_in) == 0 {
+            return dice.power(19, LONGEST_STALL.ilog2());
+        }
+        if dice.below(4) < self.stalls { SHORTEST_STALL } else { YIELD }
     }
 }
 
@@ -184,7 +193,7 @@ impl Pace {
             let policy = Policy::of(world);
             if !is_first {
                 self.decisions.update(|count| count + 1);
-                switch = decide(world, stream, &policy);
+                switch = decide(world, node, stream, &policy);
             }
             let distance = policy.distance(world.chance.ahead(stream), self.decisions.get());
             self.distance.set(if world.schedule == Schedule::Fifo { u64::MAX } else { distance });
@@ -213,19 +222,19 @@ fn open(world: &mut WorldState, node: NodeId) -> StreamId {
     world.chance.open(name_hash(&name), || StreamName::Named(&name))
 }
 
-fn decide(world: &mut WorldState, stream: StreamId, policy: &Policy) -> Option<Switch> {
-    let charged_until = world.stalls.charged_until.max(world.now);
-    let allowance = STALL_BURST.saturating_sub((charged_until - world.now) / STALL_SHARE);
-    let most = if world.stalls.have_ended { SHORTEST_STALL } else { allowance.max(SHORTEST_STALL) };
-    let draw = |bits| Some(policy.switch(bits)).filter(|nanos| *nanos <= most).unwrap_or(SHORTEST_STALL);
-    match world.chance.decide(stream, DecisionKind::Below, 0, draw).min(most) {
+fn decide(world: &mut WorldState, node: NodeId, stream: StreamId, policy: &Policy) -> Option<Switch> {
+    let charged_until = world.nodes[node.index()].stalls_charged_until.max(world.now);
+    let may_be_long = !world.stalls.have_ended && charged_until - world.now <= STALL_SHARE * LONGEST_STALL;
+    let most = if may_be_long { LONGEST_STALL } else { SHORTEST_STALL };
+    match world.chance.decide(stream, DecisionKind::Below, 0, |bits| policy.switch(bits).min(most)).min(most)
+    {
         0 => None,
         YIELD => Some(Switch::Yield),
         nanos => {
             world.stalls.total += nanos;
             world.stalls.last_end = world.stalls.last_end.max(world.now + nanos);
-            if nanos <= allowance {
-                world.stalls.charged_until = charged_until + STALL_SHARE * nanos;
+            if nanos > SHORTEST_STALL {
+                world.nodes[node.index()].stalls_charged_until = charged_until + STALL_SHARE * nanos;
             }
             Some(Switch::Stall(Duration::from_nanos(nanos)))
         }
@@ -253,4 +262,15 @@ impl Caller<'_> {
             self.kernel.let_time_pass().await;
         }
     }
+}
+
+// KNOB
+fn knob(index: usize) -> u64 {
+    let _ = DENSE_DECISIONS;
+    static K: std::sync::OnceLock<[u64; 4]> = std::sync::OnceLock::new();
+    K.get_or_init(|| {
+        std::env::var("KNOB").map_or([2, 6, 32, 5], |it| {
+            Vec::from_iter(it.split(',').map(|it| it.parse().unwrap())).try_into().unwrap()
+        })
+    })[index]
 }

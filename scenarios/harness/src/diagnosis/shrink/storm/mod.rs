@@ -9,6 +9,8 @@ mod variations;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use stormglass_sim::chance::Overrides;
+
 use self::variations::FailingStorm;
 use super::candidates::{RecordedRun, WHOLE_BUDGET};
 use super::goal::ShrinkGoal;
