@@ -1,8 +1,6 @@
 //! Records panics that would otherwise go unnoticed, because tokio, a thread boundary or the
 //! program itself catches them before they unwind into the simulator.
 
-use std::time::Duration;
-
 use super::panics::Note;
 use super::property::found;
 use super::{CONTEXT, ThreadContext, WorldState};
@@ -11,8 +9,6 @@ use crate::outcome::{Finding, FindingKind};
 
 /// A run records at most this many panics.
 const MAX_PANICS: usize = 64;
-/// At most this many bytes of a panic hook's output are kept.
-const MAX_OUTPUT: usize = 4096;
 
 /// Parts of the messages with which the runtimes of Rust and Go report a mistake in the code.
 const PROGRAMMING_PANICS: [&str; 18] = [
@@ -50,10 +46,8 @@ pub struct CaughtPanic {
     pub node: NodeId,
     /// The panic message, followed by the source location in parentheses.
     pub message: String,
-    /// The panic's file, line and column, or `None` if the program has replaced the simulator's
-    /// panic hook.
-    pub place: Option<String>,
-    at: Duration,
+    /// The panic's file, line and column.
+    pub place: String,
     backtrace: Option<String>,
 }
 
@@ -75,12 +69,6 @@ impl Caught {
     fn is_supervised(&self, message: &str) -> bool {
         self.supervised.iter().any(|text| message.contains(text))
     }
-
-    fn remove_supervised(&mut self) {
-        let mut panics = std::mem::take(&mut self.panics);
-        panics.retain(|panic| !self.is_supervised(&panic.message));
-        self.panics = panics;
-    }
 }
 
 /// Records a panic when it begins. If it will be a finding, the run stops after the current step.
@@ -89,7 +77,6 @@ pub(crate) fn record(note: &Note) {
         // If the world is already borrowed, the panic is in the simulator itself. Skip it here,
         // because such a panic is always reported anyway.
         let Ok(mut world) = context.world.try_borrow_mut() else { return };
-        let at = Duration::from_nanos(world.now);
         let (node, is_excused) = (context.node.get(), world.excuses_panic(context.node.get(), &note.message));
         let caught = &mut world.caught;
         let message = format!("{} ({})", note.message, note.location);
@@ -97,8 +84,8 @@ pub(crate) fn record(note: &Note) {
         if context.fenced.get() || caught.is_supervised(&message) || caught.panics.len() >= MAX_PANICS {
             return;
         }
-        let place = Some(note.location.clone());
-        let panic = CaughtPanic { node, message, place, at, backtrace: Some(note.backtrace.clone()) };
+        let place = note.location.clone();
+        let panic = CaughtPanic { node, message, place, backtrace: Some(note.backtrace.clone()) };
         if is_excused {
             caught.excused.push(panic);
             return caught.excused.truncate(MAX_PANICS);
@@ -115,31 +102,6 @@ impl WorldState {
             && !is_programming_panic(message)
             && self.nodes.get(node.index()).is_some_and(|state| state.observed.had_disk_fault)
     }
-
-    /// Records what a panicking thread prints in a program that has replaced the panic hook. That
-    /// output is the only sign of the panic, and may come in several writes.
-    #[cold]
-    pub(crate) fn record_panic_output(&mut self, node: NodeId, bytes: &[u8]) {
-        let message = String::from_utf8_lossy(bytes).into_owned();
-        if self.excuses_panic(node, &message) {
-            return;
-        }
-        let at = Duration::from_nanos(self.now);
-        let caught = &mut self.caught;
-        match caught
-            .panics
-            .last_mut()
-            .filter(|last| last.place.is_none() && last.node == node && last.at == at)
-        {
-            Some(last) if last.message.len() < MAX_OUTPUT => last.message.push_str(&message),
-            Some(_) => {}
-            None => {
-                caught.remove_supervised();
-                caught.panics.push(CaughtPanic { node, message, place: None, at, backtrace: None });
-                caught.panics.truncate(MAX_PANICS);
-            }
-        }
-    }
 }
 
 /// Turns the first recorded panic into a finding at the end of a run, ahead of the later panics that it may have caused.
@@ -148,14 +110,8 @@ pub(crate) fn settle(context: &ThreadContext) {
     let is_panic = |finding: &Finding| finding.kind == FindingKind::Panic;
     let first = {
         let WorldState { caught, findings, event_limit, .. } = &mut *context.world.borrow_mut();
-        caught.remove_supervised();
         if findings.iter().any(is_panic) {
-            let is_new = |panic: &CaughtPanic| {
-                panic
-                    .place
-                    .as_ref()
-                    .is_some_and(|place| !findings.iter().any(|it| it.message.contains(place)))
-            };
+            let is_new = |panic: &CaughtPanic| !findings.iter().any(|it| it.message.contains(&panic.place));
             let is_first_new = caught.panics.first().is_some_and(is_new);
             caught.panics.retain(is_new);
             if !is_first_new {

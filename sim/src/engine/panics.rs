@@ -1,9 +1,13 @@
 //! Panics in a world. They are recorded as findings and not printed.
+//!
+//! The simulator's panic hook stays the one that std calls. A hook that the program sets is kept here, and runs after it.
+#![expect(clippy::disallowed_types, reason = "the lock replaces that of std's hook")]
 
 use std::any::Any;
 use std::backtrace::Backtrace;
 use std::cell::RefCell;
-use std::sync::OnceLock;
+use std::panic::PanicHookInfo;
+use std::sync::{OnceLock, PoisonError, RwLock};
 
 use crate::engine::place::place;
 use crate::engine::{CONTEXT, is_simulated};
@@ -37,40 +41,72 @@ thread_local! {
     static NOTE: RefCell<Option<Note>> = const { RefCell::new(None) };
 }
 
-/// Sets the panic hook, once per process. It records panics in a world and passes others to the previous
-/// hook.
+/// A panic hook.
+pub(crate) type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
+
+/// The hook that was set before the simulator's.
+static EARLIER_HOOK: OnceLock<Hook> = OnceLock::new();
+
+/// The hook that the program has set since. Each process has its own, and `linked/space/inheritance.rs` knows this name.
+static PANIC_HOOK: RwLock<Option<Hook>> = RwLock::new(None);
+
+/// Sets the simulator's panic hook, once per process, and keeps the program from replacing it.
 pub(crate) fn install() {
-    static PREVIOUS: OnceLock<guard::Hook> = OnceLock::new();
-    guard::exclude_forks_in_panics();
-    guard::wrap_panic_hook(&PREVIOUS, |info| {
-        if !is_simulated() {
-            return PREVIOUS.wait()(info);
-        }
-        guard::Needs::record(|needs| needs.has_panicked = true);
-        let message = message(info.payload());
-        guard::trial::abandon_if(|| lacks_runtime(&message) || lacks_driver(&message));
-        // std panics again before it aborts. The first panic is the reason.
-        if ABORTS.contains(&message.as_str()) && NOTE.with_borrow(Option::is_some) {
-            if message == DOUBLE_PANIC {
-                put(take().map(Note::into_cause));
-            }
-            return;
-        }
-        let location = info.location().map_or_else(|| "an unknown place".to_owned(), |at| place(at));
-        let capture = || guard::without_forks(|| Backtrace::force_capture().to_string());
-        let backtrace =
-            CONTEXT.with(|context| context.has_backtraces.get()).then(capture).unwrap_or_default();
-        let previous = take().map(|note| Box::new(Note { previous: None, ..note }));
-        let note = Note { message, location, backtrace, previous };
-        guard::unguarded(|| super::caught::record(&note));
-        put(Some(note));
+    EARLIER_HOOK.get_or_init(|| {
+        let earlier = std::panic::take_hook();
+        std::panic::set_hook(Box::new(on_panic));
+        #[cfg(has_kernel)]
+        crate::linux::interpose::panic_hook::redirect(
+            |hook| drop(replace_hook(Some(hook))),
+            || replace_hook(None),
+        );
+        earlier
     });
 }
 
-/// Returns whether this thread is panicking without the simulator's panic hook having recorded it,
-/// as happens when a program installs its own hook.
-pub(crate) fn is_unrecorded() -> bool {
-    std::thread::panicking() && NOTE.try_with(|note| note.borrow().is_none()).unwrap_or(false)
+/// Replaces the program's hook as `set_hook` and `take_hook` of std would, and returns the previous one.
+#[cfg(has_kernel)]
+fn replace_hook(hook: Option<Hook>) -> Hook {
+    assert!(!std::thread::panicking(), "cannot modify the panic hook from a panicking thread");
+    let previous = std::mem::replace(&mut *PANIC_HOOK.write().unwrap_or_else(PoisonError::into_inner), hook);
+    previous.unwrap_or_else(|| Box::new(default_hook))
+}
+
+fn on_panic(info: &PanicHookInfo<'_>) {
+    if is_simulated() {
+        record(info);
+    }
+    match &*PANIC_HOOK.read().unwrap_or_else(PoisonError::into_inner) {
+        Some(hook) => hook(info),
+        None => default_hook(info),
+    }
+}
+
+/// Prints a panic, unless it is in a world. That may capture a backtrace, during which no thread may fork.
+fn default_hook(info: &PanicHookInfo<'_>) {
+    if !is_simulated() {
+        guard::without_forks(|| EARLIER_HOOK.wait()(info));
+    }
+}
+
+fn record(info: &PanicHookInfo<'_>) {
+    guard::Needs::record(|needs| needs.has_panicked = true);
+    let message = message(info.payload());
+    guard::trial::abandon_if(|| lacks_runtime(&message) || lacks_driver(&message));
+    // std panics again before it aborts. The first panic is the reason.
+    if ABORTS.contains(&message.as_str()) && NOTE.with_borrow(Option::is_some) {
+        if message == DOUBLE_PANIC {
+            put(take().map(Note::into_cause));
+        }
+        return;
+    }
+    let location = info.location().map_or_else(|| "an unknown place".to_owned(), |at| place(at));
+    let capture = || guard::without_forks(|| Backtrace::force_capture().to_string());
+    let backtrace = CONTEXT.with(|context| context.has_backtraces.get()).then(capture).unwrap_or_default();
+    let previous = take().map(|note| Box::new(Note { previous: None, ..note }));
+    let note = Note { message, location, backtrace, previous };
+    guard::unguarded(|| super::caught::record(&note));
+    put(Some(note));
 }
 
 /// Takes the record of the panic that was just caught.

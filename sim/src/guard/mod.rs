@@ -85,7 +85,7 @@ pub use crate::linux::fork::{
 };
 pub use crate::linux::fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
 pub(crate) use crate::linux::fork::{may_have_logger, progress, trial};
-pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};
+pub(crate) use backtraces::without_forks;
 pub use fork_error::ForkError;
 #[doc(hidden)]
 pub use fork_purpose::ForkPurpose;

@@ -82,10 +82,7 @@ impl Mode {
             _ if !guard::COVERED || self == Self::Threads => None,
             _ if needs.fork => Some(Need::Fork),
             Some(ViolationKind::Refused) if needs.kernel => Some(Need::Threads),
-            // A trial has no other threads, and its code may have replaced the hook that records panics.
-            Some(ViolationKind::Panic) if needs.has_panicked || self == Self::Trial => {
-                Some(Need::MaybeRuntime)
-            }
+            Some(ViolationKind::Panic) if needs.has_panicked => Some(Need::MaybeRuntime),
             _ => None,
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::engine::{CONTEXT, WorldState, events, panics};
+use crate::engine::{CONTEXT, WorldState, events};
 use crate::guard::output::{Standard, print};
 use crate::{NodeId, text};
 
@@ -55,9 +55,6 @@ pub(crate) fn collect(stream: Standard, bytes: &[u8]) -> bool {
             || world.nodes.get(node.index()).is_some_and(|it| it.observed.is_linked)
             || world.event_waiters.covers_native && world.rules.gets_output_of_own_thread;
         let lines = world.print(node, stream, bytes, is_heard);
-        if panics::is_unrecorded() && !context.fenced.get() {
-            world.record_panic_output(node, bytes);
-        }
         if is_heard && node != NodeId::WORLD {
             lines.iter().for_each(|line| world.count_line(node, &plain(line), false));
         }

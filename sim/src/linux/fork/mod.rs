@@ -140,7 +140,7 @@ fn prepare() {
 
 /// Does the part of that work which runs without processes need.
 fn prepare_trials() {
-    backtraces::exclude_forks_in_panics();
+    crate::engine::panics::install();
     // Before the fork, so that a missing trap is reported once.
     crate::linux::interpose::trap::is_available();
     notes::given();

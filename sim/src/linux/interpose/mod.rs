@@ -20,6 +20,7 @@ mod functions;
 mod machine;
 mod network;
 mod ordinary;
+pub(crate) mod panic_hook;
 pub(crate) mod process;
 mod random;
 mod sequence;

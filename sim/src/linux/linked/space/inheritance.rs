@@ -14,10 +14,10 @@ use crate::linux::linked::environment;
 use crate::model::collect::CollectByInsert;
 use crate::process::AnyMain;
 
-/// Crates whose variables are copied. What these own is never changed or freed, but for the two below.
+/// Crates whose variables are copied. What these own is never changed or freed, but for those below.
 const TRUSTED: [&str; 6] =
     ["std", "test", "iced_x86", "stormglass_sim", "stormglass_harness", "stormglass_frontends"];
-const PANIC_HOOK: &str = "std::panicking::HOOK";
+const PANIC_HOOKS: [&str; 2] = ["std::panicking::HOOK", "stormglass_sim::engine::panics::PANIC_HOOK"];
 const BACKTRACE_CACHE: &str = "::MAPPINGS_CACHE";
 
 /// Returns whether this is the counter of std's thread ids, which all processes share. The test starts their main threads, so with
@@ -58,7 +58,7 @@ impl Inheritance {
         let is_swapped = |it: &&Variable| memory.iter().any(|range| range.contains(&it.memory.start));
         let is_examined = |it: &&Variable| {
             let is_trusted = TRUSTED.contains(&&*it.crate_name) || it.memory.start == environment::address();
-            !is_trusted || it.name == PANIC_HOOK || it.name.ends_with(BACKTRACE_CACHE)
+            !is_trusted || PANIC_HOOKS.contains(&&*it.name) || it.name.ends_with(BACKTRACE_CACHE)
         };
         let changed: Vec<_> =
             variables().iter().filter(is_swapped).filter(is_examined).filter_map(Changed::of).collect();
