@@ -72,15 +72,6 @@ async fn a_panic_in_a_thread_fails(stage: Stage) {
     stage.client("client", async { _ = std::thread::spawn(check_balance).join() });
 }
 
-#[story(seeds = 1)]
-#[should_panic(expected = "the balance is negative")]
-async fn a_panic_that_another_hook_prints_fails(stage: Stage) {
-    stage.world().process("server", || {
-        std::panic::set_hook(Box::new(|info| eprintln!("{info}")));
-        with_panicking_task()
-    });
-}
-
 #[story(seeds = 1, supervised_panics = ["balance"])]
 async fn a_supervised_panic_passes(stage: Stage) {
     stage.world().process("server", with_panicking_task);

@@ -19,6 +19,7 @@ mod forks;
 mod load_errors;
 mod memory;
 mod native_store;
+mod panic_hooks;
 mod parallel;
 mod passing;
 mod planner;
