@@ -198,6 +198,8 @@ pub mod activity {
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
     pub use crate::engine::repeated_lines::RepeatedLine;
     pub use crate::engine::rules::SimulatorRules;
+    pub use crate::engine::wait_sites::WaitKind;
+    pub use crate::engine::waits::Rest;
     pub use crate::model::disk::{FirstCopy, WriteLog};
 }
 

@@ -12,6 +12,7 @@ mod cluster_workloads;
 mod clusters;
 mod commands;
 mod conditions;
+mod deadlocks;
 mod endings;
 mod failing;
 mod failures;

@@ -21,6 +21,30 @@ impl Frame<'_> {
             || self.source.starts_with("./rustc/")
             || self.source.contains("/rustlib/src/")
     }
+
+    pub(crate) fn is_of_dependency(&self) -> bool {
+        self.source.contains("/registry/src/") || self.source.contains("/git/checkouts/")
+    }
+
+    /// Returns the line with the end of its path, which is the same on all machines; otherwise the function.
+    pub(crate) fn describe(&self) -> String {
+        let Some((line, _column)) = self.source.rsplit_once(':') else {
+            return self
+                .function
+                .rsplit_once("::h")
+                .filter(|(_, hash)| is_hash(hash))
+                .map_or(self.function, |(name, _)| name)
+                .to_owned();
+        };
+        let parts: Vec<&str> = line.split('/').collect();
+        let source = parts.iter().rposition(|part| matches!(*part, "src" | "tests" | "examples"));
+        let first = source.unwrap_or(parts.len() - 1).saturating_sub(usize::from(self.is_of_dependency()));
+        parts[first..].join("/")
+    }
+}
+
+fn is_hash(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Returns the frames, innermost first. The short form of a frame is `3: function`, and the full

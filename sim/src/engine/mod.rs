@@ -34,6 +34,7 @@ pub(crate) mod statics;
 pub(crate) mod stream;
 mod timeout;
 pub(crate) mod trace;
+pub(crate) mod wait_sites;
 pub(crate) mod waits;
 pub(crate) mod workers;
 

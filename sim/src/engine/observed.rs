@@ -56,6 +56,10 @@ pub struct FailedAttempt {
 #[derive(Default)]
 pub(crate) struct Observed {
     pub(crate) is_linked: bool,
+    /// The words that the main function of a linked process has captured.
+    pub(crate) captured: Vec<usize>,
+    /// The start in which its async main function has begun a wait that nothing can end, as that of `pending`.
+    pub(crate) start_without_waker: Option<u64>,
     pub(crate) endings: Vec<Ending>,
     pub(crate) lines: super::repeated_lines::LineCounts,
     pub(crate) was_damaged: bool,

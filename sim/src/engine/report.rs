@@ -8,7 +8,7 @@ use crate::engine::executor::TaskInfo;
 use crate::engine::lifecycle;
 use crate::engine::property::found;
 use crate::engine::waits::{self, describe, what};
-use crate::engine::{CONTEXT, ThreadContext};
+use crate::engine::{CONTEXT, ThreadContext, wait_sites};
 use crate::outcome::FindingKind;
 
 /// The maximum number of tasks that a report names.
@@ -52,14 +52,16 @@ pub(crate) fn blocks() -> String {
         );
     }
     let backtrace = crate::guard::without_forks(|| std::backtrace::Backtrace::force_capture().to_string());
-    let wait = waits::primitive(&backtrace).unwrap_or("for a lock, a channel or a thread of std");
-    let place = waits::place(&backtrace).map_or_else(String::new, |place| format!(", in {place}"));
+    let wait = wait_sites::of_thread(&backtrace)
+        .map_or("for a lock, a channel or a thread of std", |wait| wait.text);
+    let place =
+        wait_sites::place(&backtrace).map_or_else(String::new, |place| format!(", in {}", place.text));
     let mut text = format!(
         "{} is blocked: it waits {wait}{place}\nOnly another task could release it, but all share one thread. Use the locks \
          and channels of `sim::sync`, and `.await`",
         running()
     );
-    let others = CONTEXT.with(|context| waits::all(context, &[], Some(context.task.get())));
+    let others = CONTEXT.with(|context| waits::all(context, &[], None, Some(context.task.get())));
     text.extend(others.iter().take(NAMED / 2).flat_map(|other| ["\n", &other.text]));
     text
 }

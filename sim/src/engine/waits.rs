@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::panic::Location;
 use std::time::Duration;
 
-use super::backtrace::{Frame, frames};
 use super::executor::{TaskInfo, TaskKey, Wait};
+use super::wait_sites::{self, Place, WaitKind};
 use super::{ThreadContext, WorldState, lifecycle};
 use crate::model::network::Protocol;
 use crate::{NodeId, text};
@@ -39,9 +39,32 @@ pub struct Waiting {
     /// Whether it waits for a timer, a task or something unknown, and in no function of the program.
     #[doc(hidden)]
     pub is_idle: bool,
+    /// What can end the wait.
+    #[doc(hidden)]
+    pub kind: WaitKind,
+    /// The line of the program at which it waits, or else the function, in a form that is the same on all hosts.
+    #[doc(hidden)]
+    pub place: Option<String>,
+    /// Whether it is the main function of a linked process.
+    #[doc(hidden)]
+    pub is_main: bool,
 }
 
 impl Waiting {
+    fn new(node: &str, text: String, kind: WaitKind, place: Option<&Place>) -> Waiting {
+        Waiting {
+            node: node.to_owned(),
+            text: place.iter().fold(text, |text, place| format!("{text}, in {}", place.text)),
+            is_obstacle: false,
+            site: None,
+            awaited_site: None,
+            is_idle: false,
+            kind,
+            place: place.map(|place| place.key.clone()),
+            is_main: false,
+        }
+    }
+
     /// Removes this place of a spawn from the text.
     #[doc(hidden)]
     pub fn omit_site(&mut self, site: &Location<'_>) {
@@ -56,6 +79,15 @@ pub(crate) struct Stack {
     pub(crate) backtrace: String,
     /// The number of unfinished tasks in its tokio runtime. Stable tokio tells nothing else about them.
     pub(crate) tasks: usize,
+}
+
+/// A future that waits, as one of the wakers shows that it has stored.
+pub(crate) struct Suspended {
+    pub(crate) node: NodeId,
+    /// The thread whose `block_on` polls it; `None` if it is a task of tokio.
+    pub(crate) thread: Option<TaskKey>,
+    /// The call that has stored the waker.
+    pub(crate) backtrace: String,
 }
 
 /// The attempts of nodes to reach something that is not there, each with its latest time.
@@ -116,12 +148,8 @@ impl WorldState {
     /// Returns what is missing still, and was asked for lately or in the second half of the run.
     fn obstacles(&self) -> Vec<Waiting> {
         let obstacle = |node, text| Waiting {
-            node: self.node_name(node).to_owned(),
-            text,
             is_obstacle: true,
-            site: None,
-            awaited_site: None,
-            is_idle: false,
+            ..Waiting::new(self.node_name(node), text, WaitKind::Other, None)
         };
         let errors = self.nodes.iter().enumerate();
         let errors =
@@ -178,121 +206,118 @@ fn list(items: impl Iterator<Item = String>) -> String {
     if more == 0 { named } else { format!("{named} and {more} more") }
 }
 
-/// Returns the obstacles, and then what the test and each task wait for. `running` is left out.
-pub(crate) fn all(context: &ThreadContext, stacks: &[Stack], running: Option<TaskKey>) -> Vec<Waiting> {
+/// Returns the obstacles, and then what the test and each task wait for. `running` is left out. Without `futures`, the tasks of
+/// tokio are only counted.
+pub(crate) fn all(
+    context: &ThreadContext,
+    stacks: &[Stack],
+    futures: Option<&[Suspended]>,
+    running: Option<TaskKey>,
+) -> Vec<Waiting> {
     let (world, exec) = (context.world.borrow(), context.executor.borrow());
     let mut all = world.obstacles();
     let test =
         TaskInfo { key: TaskKey::MAIN, node: NodeId::WORLD, serial: 0, site: None, wait: exec.main_wait() };
     for task in [test].into_iter().chain(exec.unfinished()).filter(|task| Some(task.key) != running) {
         let stack = stacks.iter().find(|stack| stack.task == task.key);
-        let place = stack.and_then(|stack| place(&stack.backtrace));
-        // The task in which the destructors of the test would run.
-        if task.site == Some(world.nodes[0].site) && task.wait == Wait::Nothing && place.is_none() {
-            continue;
-        }
-        let is_unused = |stack: &Stack| stack.name.as_deref() == Some(RUNTIME_THREAD) && stack.tasks == 0;
-        if stack.is_some_and(is_unused) && world.sockets(task.node).is_empty() {
-            continue;
-        }
-        let mut site = None;
-        let who = match (stack.and_then(|stack| stack.name.as_deref()), task.site) {
-            (_, None) => "the test itself".to_owned(),
-            (Some(name), _) if name != "task" => {
-                format!("thread '{name}' of node '{}'", world.node_name(task.node))
-            }
-            (None, _) if stack.is_some() => format!("a thread of node '{}'", world.node_name(task.node)),
-            _ => {
-                site = task.site;
-                describe(&world, &task)
-            }
-        };
-        let mut wait = what(&world, context, task.wait);
-        let mut is_idle = place.is_none() && matches!(task.wait, Wait::Nothing | Wait::Sleep | Wait::Join(_));
-        match (task.wait, stack.and_then(|stack| primitive(&stack.backtrace))) {
-            (Wait::Futex | Wait::Nothing, Some(primitive)) => {
-                wait = primitive.to_owned();
-                is_idle = false;
-            }
-            // A task with a thread of its own may use tokio, whose driver waits in its place.
-            (Wait::Nothing, None) if stack.is_some() && !world.sockets(task.node).is_empty() => {
-                wait = format!("for another task, or on a socket{}", world.sockets(task.node));
-            }
-            (Wait::Events, _) => wait.push_str(&world.sockets(task.node)),
-            _ => {}
-        }
-        let mut text =
-            format!("{who} waits {wait}{}", place.map_or_else(String::new, |place| format!(", in {place}")));
-        // Of the threads of a runtime, one waits for its events.
-        match stack.filter(|_| task.wait == Wait::Events).map_or(0, |stack| stack.tasks) {
-            0 => {}
-            1 => text.push_str("; 1 spawned task of its tokio runtime waits"),
-            tasks => text.push_str(&format!("; {tasks} spawned tasks of its tokio runtime wait")),
-        }
-        let awaited_site = match task.wait {
-            Wait::Join(key) => exec.info(key).and_then(|awaited| awaited.site),
-            _ => None,
-        };
-        let node = world.node_name(task.node).to_owned();
-        all.push(Waiting { node, text, is_obstacle: false, site, awaited_site, is_idle });
+        all.extend(of_task(context, &task, stack, futures));
     }
+    all.extend(of_spawned_tasks(&world, futures.unwrap_or_default()));
     all
 }
 
-/// Returns what a thread waits for, by the innermost function of its backtrace that tells.
-pub(crate) fn primitive(backtrace: &str) -> Option<&'static str> {
-    const FUNCTIONS: [(&str, &str); 13] = [
-        ("tokio::runtime::blocking::pool::Inner::run", "for work of tokio's blocking pool"),
-        ("multi_thread::park", "for work of its tokio runtime"),
-        ("Barrier", "at a barrier"),
-        ("Mutex", "for a mutex"),
-        ("RwLock", "for a read-write lock"),
-        ("sync::mpmc", "on a channel"),
-        ("crossbeam_channel", "on a channel"),
-        ("flume", "on a channel"),
-        ("JoinInner", "for the end of a thread"),
-        ("pthread_join", "for the end of a thread"),
-        ("sync::once", "for an initialisation"),
-        ("tokio::runtime::park", "in `block_on`"),
-        ("local_pool::", "in `block_on`"),
-    ];
-    // Beyond the first function of the program there are only callers.
-    let inner = || frames(backtrace).take_while(|frame| !frame.is_own()).map(|frame| frame.function);
-    let path = |function: &str, name: &str| function.split('<').take(2).any(|part| part.contains(name));
-    let known = inner().find_map(|function| FUNCTIONS.iter().find(|(name, _)| path(function, name)));
-    let condition =
-        || inner().any(|function| function.contains("Condvar")).then_some("for a condition variable");
-    known.map(|(_, wait)| *wait).or_else(condition)
-}
-
-/// Returns the innermost function of a backtrace that is the program's own, with its line if that is known.
-pub(crate) fn place(backtrace: &str) -> Option<String> {
-    let Frame { function, source } = frames(backtrace).find(Frame::is_own)?;
-    let function = function.replace("::{{closure}}", "");
-    let function = function.split("::{closure#").next().unwrap_or_default();
-    Some(match source.trim_start_matches("./") {
-        "" => function.to_owned(),
-        file if function.starts_with('{') => file.to_owned(),
-        file => format!("{function} ({file})"),
-    })
-}
-
-impl Frame<'_> {
-    fn is_own(&self) -> bool {
-        const RUNTIME: &str = "std core alloc test libc rustix nix tokio mio lock_api flume __rustc";
-        const FAMILIES: [&str; 4] = ["stormglass_", "futures", "parking_lot", "crossbeam"];
-        let path = self.function.trim_start_matches(['<', '&']).split('<').next().unwrap_or_default();
-        // Functions of C have no path, and with line tables alone neither have those that are inlined.
-        let owner = match path.split_once("::") {
-            Some((owner, _)) => owner,
-            None if self.source.contains(".rs:") => "",
-            None => return false,
-        };
-        let is_library = self.source.contains("/registry/src/") || self.is_in_runtime_source();
-        let is_runtime = RUNTIME.split(' ').any(|name| name == owner)
-            || FAMILIES.iter().any(|name| owner.starts_with(name));
-        !is_library && !is_runtime && !owner.contains(' ')
+/// Describes a task of the world's executor, which may be a thread. One in `block_on` may wait for several things.
+fn of_task(
+    context: &ThreadContext,
+    task: &TaskInfo,
+    stack: Option<&Stack>,
+    futures: Option<&[Suspended]>,
+) -> Vec<Waiting> {
+    let world = context.world.borrow();
+    let (node, name) = (world.node_name(task.node), stack.and_then(|stack| stack.name.as_deref()));
+    let place = stack.and_then(|stack| wait_sites::place(&stack.backtrace));
+    let primitive = stack.and_then(|stack| wait_sites::of_thread(&stack.backtrace));
+    let (sockets, tasks) = (world.sockets(task.node), stack.map_or(0, |stack| stack.tasks));
+    // The task in which the destructors of the test would run.
+    let is_last_of_test =
+        task.site == Some(world.nodes[0].site) && task.wait == Wait::Nothing && place.is_none();
+    if is_last_of_test || name == Some(RUNTIME_THREAD) && tasks == 0 && sockets.is_empty() {
+        return Vec::new();
     }
+    let (who, site) = match (name, task.site) {
+        (_, None) => ("the test itself".to_owned(), None),
+        (Some(name), _) if name != "task" => (format!("thread '{name}' of node '{node}'"), None),
+        (None, _) if stack.is_some() => (format!("a thread of node '{node}'"), None),
+        _ => (describe(&world, task), task.site),
+    };
+    let (kind, is_main) = (primitive.map_or(WaitKind::Other, |it| it.kind), name == Some("main"));
+    if let Some(futures) = futures.filter(|_| kind == WaitKind::Runtime) {
+        let describe = |future: &Suspended| {
+            let wait = wait_sites::of_future(&future.backtrace);
+            let place = wait_sites::place(&future.backtrace).or_else(|| place.clone());
+            let line = Waiting::new(node, format!("{who} waits {}", wait.text), wait.kind, place.as_ref());
+            Waiting { site, is_main, ..line }
+        };
+        let mut lines: Vec<_> =
+            futures.iter().filter(|it| it.thread == Some(task.key)).map(describe).collect();
+        lines.dedup();
+        // An idle worker says nothing that the lines of its tasks do not.
+        let is_idle_worker = !is_main && place.is_none() && (task.wait != Wait::Events || sockets.is_empty());
+        if !lines.is_empty() || is_idle_worker {
+            return lines;
+        }
+    }
+    let mut is_idle = place.is_none() && matches!(task.wait, Wait::Nothing | Wait::Sleep | Wait::Join(_));
+    let wait = match (task.wait, primitive) {
+        (Wait::Futex | Wait::Nothing, Some(primitive)) => {
+            is_idle = false;
+            primitive.text.to_owned()
+        }
+        // A task with a thread of its own may use tokio, whose driver waits in its place.
+        (Wait::Nothing, None) if stack.is_some() && !sockets.is_empty() => {
+            format!("for another task, or on a socket{sockets}")
+        }
+        (Wait::Events, _) => what(&world, context, task.wait) + &sockets,
+        _ => what(&world, context, task.wait),
+    };
+    let mut line = Waiting::new(node, format!("{who} waits {wait}"), kind, place.as_ref());
+    // Of the threads of a runtime, one waits for its events.
+    match if task.wait == Wait::Events && futures.is_none() { tasks } else { 0 } {
+        0 => {}
+        1 => line.text.push_str("; 1 spawned task of its tokio runtime waits"),
+        tasks => line.text.push_str(&format!("; {tasks} spawned tasks of its tokio runtime wait")),
+    }
+    let awaited_site = match task.wait {
+        Wait::Join(key) => context.executor.borrow().info(key).and_then(|awaited| awaited.site),
+        _ => None,
+    };
+    vec![Waiting { site, awaited_site, is_idle, is_main, ..line }]
+}
+
+/// Describes the tasks of tokio, with one line for all those of a node that wait at the same place.
+fn of_spawned_tasks(world: &WorldState, futures: &[Suspended]) -> Vec<Waiting> {
+    let mut groups = BTreeMap::new();
+    for future in futures.iter().filter(|future| future.thread.is_none()) {
+        let (wait, place) = (wait_sites::of_future(&future.backtrace), wait_sites::place(&future.backtrace));
+        let key = (future.node, place.as_ref().map(|place| place.text.clone()), wait.text);
+        groups.entry(key).or_insert((0, wait, place)).0 += 1;
+    }
+    let lines = groups.into_iter().map(|((node, ..), (count, wait, place))| {
+        let node = world.node_name(node);
+        let text = match count {
+            1 => format!("a tokio task of node '{node}' waits {}", wait.text),
+            _ => format!("{count} tokio tasks of node '{node}' wait {}", wait.text),
+        };
+        Waiting::new(node, text, wait.kind, place.as_ref())
+    });
+    lines.collect()
+}
+
+/// A linked process that cannot continue by itself, and that no socket, timer or signal can wake.
+#[derive(Clone, Copy, Debug)]
+pub struct Rest {
+    /// Whether it shares no memory with the test and other nodes, so that they cannot wake it either.
+    pub is_isolated: bool,
 }
 
 fn spawned_at(site: &Location<'_>) -> String {
@@ -321,23 +346,5 @@ pub(super) fn what(world: &WorldState, context: &ThreadContext, wait: Wait) -> S
         Wait::Events => "for an event of its files, sockets and timers".to_owned(),
         Wait::Disk => "for the disk".to_owned(),
         Wait::Signal => "for a signal".to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_backtrace_tells_what_a_thread_waits_for_and_where() {
-        let backtrace = "   0: stormglass_sim::linux::linked::thread::pause\n   1: syscall
-           2: std::sys::sync::mutex::futex::Mutex::lock_contended\n at /rustc/abc/library/std/src/a.rs:1:2
-           3: pool::Pool::get\n at /cargo/registry/src/index/pool-1.0.0/src/lib.rs:5:1
-           4: bank::transfer::{{closure}}\n at ./tests/bank.rs:7:9\n   5: std::sync::mpmc::Receiver<T>::recv";
-        assert_eq!(primitive(backtrace), Some("for a mutex"));
-        assert_eq!(place(backtrace).unwrap(), "bank::transfer (tests/bank.rs:7:9)");
-        let inlined = "0: wait<a::B>\n at ./src/a.rs:1:1\n1: lock<u8>\n at /rust/lib/rustlib/src/mutex.rs:1:1\n2: pay\n at ./tests/bank.rs:2:1";
-        assert_eq!(place(inlined).unwrap(), "pay (tests/bank.rs:2:1)");
-        assert_eq!((primitive("disabled backtrace"), place("disabled backtrace")), (None, None));
     }
 }

@@ -11,6 +11,9 @@ use std::pin::Pin;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Wake, Waker};
 
+use crate::engine::{CONTEXT, is_simulated, with_world};
+use crate::guard;
+
 #[derive(Default, PartialEq, Eq)]
 enum State {
     #[default]
@@ -30,8 +33,26 @@ impl Parker {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn park(&self) {
+    /// Returns a waker. This is not inlined, so that all have one vtable, which `linked/deadlock/wakers.rs` can find.
+    #[inline(never)]
+    fn waker(self: &Arc<Self>) -> Waker {
+        Waker::from(self.clone())
+    }
+
+    /// Waits for a wake-up. It is not inlined, since a report recognises the thread by it.
+    #[inline(never)]
+    fn park(self: &Arc<Self>) {
         let mut state = self.state();
+        guard::unguarded(|| {
+            // Two references are those of `parking`, so the future has kept no waker.
+            if *state != State::Woken && Arc::strong_count(self) == 2 && is_simulated() {
+                let node = CONTEXT.with(|context| context.node.get());
+                with_world(|world| {
+                    let node = &mut world.nodes[node.index()];
+                    node.observed.start_without_waker = Some(node.starts);
+                });
+            }
+        });
         while *state != State::Woken {
             *state = State::Parked;
             state = self.woken.wait(state).unwrap_or_else(PoisonError::into_inner);
@@ -52,7 +73,7 @@ impl Wake for Parker {
 /// Wraps a future so that it blocks its thread while it is pending.
 pub(super) fn parking<F: Future>(mut future: Pin<&mut F>) -> impl Future<Output = F::Output> {
     let parker = Arc::new(Parker::default());
-    let waker = Waker::from(parker.clone());
+    let waker = parker.waker();
     poll_fn(move |runtime| {
         let poll = future.as_mut().poll(&mut Context::from_waker(&waker));
         if poll.is_pending() {

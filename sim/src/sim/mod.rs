@@ -21,6 +21,7 @@ use crate::engine::executor::TaskKey;
 use crate::engine::waits::{self, Waiting};
 use crate::engine::{CONTEXT, ThreadContext, libc_hooks, panics, trace, with_world};
 use crate::guard::Owner;
+use crate::linux::linked::deadlock;
 use crate::net::rpc::forget_connections;
 use crate::outcome::{FindingKind, Outcome};
 use crate::schedule::strategy::Strategy;
@@ -235,7 +236,26 @@ impl Sim {
     /// With `places`, each thread is listed with its function and line, which costs a backtrace.
     pub fn waits(&self, places: bool) -> Vec<Waiting> {
         let stacks = crate::process::stacks(places);
-        CONTEXT.with(|context| waits::all(context, &stacks, None))
+        let futures = if places { deadlock::wakers::suspended() } else { None };
+        CONTEXT.with(|context| waits::all(context, &stacks, futures.as_deref(), None))
+    }
+
+    /// Lets [`waits`](Sim::waits) list each task of tokio and each async main function with its line. Call this in a
+    /// [fork](guard::in_fork), before the first run. Its events stay the same, but each `.await` that waits costs a backtrace.
+    pub fn locate_futures(&mut self) {
+        deadlock::wakers::watch();
+    }
+
+    /// Returns whether the world has had linked processes, or tasks on threads.
+    #[doc(hidden)]
+    pub fn has_threads(&self) -> bool {
+        deadlock::has_threads()
+    }
+
+    /// Returns how a node rests, if it is a linked process that may have been deadlocked when the last run ended.
+    #[doc(hidden)]
+    pub fn rest_of(&self, node: NodeId) -> Option<waits::Rest> {
+        deadlock::rest_of(node)
     }
 
     /// Ends a run with a finding once this process and the executables have used `limit` of real

@@ -15,7 +15,29 @@ pub extern "C" fn point() {}
 /// Does nothing.
 pub fn prepare_fork_server() {}
 
+pub(crate) mod deadlock {
+    pub(crate) fn has_threads() -> bool {
+        false
+    }
+
+    pub(crate) fn rest_of(_: crate::NodeId) -> Option<crate::engine::waits::Rest> {
+        None
+    }
+
+    pub(crate) mod wakers {
+        pub(crate) fn watch() {}
+
+        pub(crate) fn suspended() -> Option<Vec<crate::engine::waits::Suspended>> {
+            None
+        }
+    }
+}
+
 pub(crate) mod space {
+    pub(crate) fn words_of<T>(_: &T) -> Vec<usize> {
+        Vec::new()
+    }
+
     pub(crate) fn begin(_: &str, _: &crate::process::Options) {}
 }
 

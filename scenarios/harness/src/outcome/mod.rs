@@ -144,7 +144,7 @@ pub struct Violation {
     /// The node on which it happened, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// The file, line and column of a panic.
+    /// The file, line and column of a panic, or the lines at which a deadlock waits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
 }
@@ -161,7 +161,7 @@ impl Violation {
     }
 
     /// Returns a string that identifies this violation within one build. It is the [portable
-    /// signature](Self::portable_signature) plus, for a panic, the source location, since two
+    /// signature](Self::portable_signature) plus the [place](Self::place), since two
     /// assertions may have the same message.
     pub fn signature(&self) -> String {
         match &self.place {

@@ -268,9 +268,11 @@ impl FailureSignature {
     }
 
     /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
-    /// same when a Rust panic moves to another line of its file.
+    /// same when a Rust panic moves to another line of its file. That of a deadlock does not.
     pub fn id(&self) -> String {
         let portable = match self {
+            // Two deadlocks in one function differ in nothing but their lines.
+            Self::Check { violation, .. } if violation.kind() == ViolationKind::Deadlock => self.key(),
             Self::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
                 let path = place.rsplitn(3, ':').last().unwrap_or_default();
                 // Strip an absolute path up to `/src/`, since dependencies are in different folders on different hosts.
@@ -364,6 +366,18 @@ mod tests {
             let FailureSignature::Check { violation, .. } = of(constant) else { unreachable!() };
             assert_eq!(comparable(&violation), violation);
         }
+    }
+
+    #[test]
+    fn the_id_of_a_deadlock_has_its_lines() {
+        let id_at = |place: Option<&str>| {
+            let violation = Violation::new("deadlock", "something can still happen", "");
+            let violation = Violation { place: place.map(str::to_owned), ..violation };
+            FailureSignature::Check { verdict: Verdict::Liveness, violation }.id()
+        };
+        assert_ne!(id_at(Some("a.rs:3; a.rs:5")), id_at(Some("a.rs:3; a.rs:9")));
+        // A stored finding may lack the lines.
+        assert!(hash_text(b"deadlock: something can still happen").starts_with(&id_at(None)));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use stormglass_checker::{CollectByInsert, export};
 use stormglass_sim::{Finding, FindingKind, Outcome, Schedule, Sim};
 
 use super::costs::CpuCosts;
+use super::deadlock::Deadlocks;
 use super::{
     CompletedRun, RunAttempt, RunRequest, backtrace, branch, exercised, limits, panic_message, trace_end,
     unsupported, waits,
@@ -53,8 +54,11 @@ impl EndedRun<'_> {
         let story_kind = story.profile().of_run(!executables.usage.is_empty());
         let reached_limit =
             limits::take_violation(story_kind, &executables, self.world.events, &mut self.world.findings);
+        let deadlocks = Deadlocks::of(&sim, &self.world, context, request);
+        let lacks_places = deadlocks.lacks_places;
         // If the run hangs, add what each task waits for to its failure and its trace.
-        waits::add(&sim, &mut self.world, is_stalled, request.captures_stacks || request.trace.is_some());
+        let has_places = request.locates_futures || request.captures_stacks || request.trace.is_some();
+        waits::add(&sim, &mut self.world, is_stalled || deadlocks.has_stuck_process(), has_places);
         drop(sim);
         if let Some((verdict, violation)) = reached_limit
             && evidence.ended_by().is_none()
@@ -65,6 +69,7 @@ impl EndedRun<'_> {
         // Decide the verdict.
         let (mut failures, mut collected) =
             self.check(request.history.is_some() && story_kind.has_code_in_worker());
+        deadlocks.add_to(&mut failures);
         stuck_node.inspect(|node| node.take_blame_for_limit(&mut failures));
         collected.facts.ended_at = self.world.now;
         collected.examination.suspicions.clients = collected.facts.client_roles();
@@ -112,8 +117,8 @@ impl EndedRun<'_> {
             backtrace::append(&mut outcome, &self.world.findings);
         }
         trace_end::add_dispute(request, &mut outcome, self.world.trace.as_mut(), dispute);
-        let attempt =
-            RunAttempt { costs: CpuCosts::of(&executables.usage), ..unsupported::explain(outcome).into() };
+        let costs = CpuCosts::of(&executables.usage);
+        let attempt = RunAttempt { costs, lacks_places, ..unsupported::explain(outcome).into() };
         CompletedRun { attempt, trace: self.world.trace, history }
     }
 

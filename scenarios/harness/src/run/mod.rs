@@ -5,6 +5,7 @@ mod backtrace;
 pub(crate) mod branch;
 mod catalog;
 pub(crate) mod costs;
+mod deadlock;
 mod ending;
 mod exercised;
 pub(crate) mod inputs;
@@ -150,6 +151,9 @@ fn create_world(
     story.rules.configure(&mut sim);
     if !backtrace::is_captured(story, request) {
         sim.without_backtraces();
+    }
+    if request.locates_futures {
+        sim.locate_futures();
     }
     if request.traces_packets {
         sim.trace_packets();

@@ -106,12 +106,15 @@ pub(crate) enum Need {
 pub(crate) struct RunAttempt {
     pub(crate) result: RunResult,
     pub(crate) need: Option<Need>,
+    /// Whether the run may have a deadlock, which only an attempt that [locates futures](super::RunRequest) can describe.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_places: bool,
     #[serde(default, skip_serializing_if = "CpuCosts::is_empty")]
     pub(crate) costs: CpuCosts,
 }
 
 impl From<RunResult> for RunAttempt {
     fn from(result: RunResult) -> Self {
-        Self { result, need: None, costs: CpuCosts::default() }
+        Self { result, need: None, lacks_places: false, costs: CpuCosts::default() }
     }
 }

@@ -110,6 +110,9 @@ pub struct RunRequest {
     /// The endless loops that earlier attempts at this run have found.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub loops: Vec<process::EndlessLoop>,
+    /// Whether this attempt repeats one that may have a deadlock, to record where its futures wait. It prints nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub locates_futures: bool,
     /// Whether this run must capture stack traces, because it will not be repeated if it fails.
     #[serde(skip)]
     pub captures_stacks: bool,

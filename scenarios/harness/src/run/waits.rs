@@ -4,6 +4,7 @@ use std::panic::Location;
 use std::path::Path;
 
 use serde_json::json;
+use stormglass_sim::activity::WaitKind;
 use stormglass_sim::{Finding, FindingKind, Outcome, Sim, Waiting};
 
 /// The maximum number of waits that a witness lists, and that a trace lists.
@@ -47,9 +48,16 @@ fn without_harness(mut wait: Waiting) -> Option<Waiting> {
     Some(wait)
 }
 
-fn witness(head: &str, waits: &[Waiting]) -> String {
+/// Lists the waits below a heading. If there are too many, those for locks and messages are shown first.
+pub(super) fn witness(head: &str, waits: &[Waiting]) -> String {
+    let mut shown: Vec<&Waiting> = waits.iter().collect();
+    if waits.len() > IN_WITNESS {
+        shown.sort_by_key(|wait| {
+            (!wait.is_obstacle, wait.kind != WaitKind::Lock, wait.kind != WaitKind::Message)
+        });
+    }
     let mut lines = vec![head.to_owned()];
-    lines.extend(waits.iter().take(IN_WITNESS).map(|wait| wait.text.clone()));
+    lines.extend(shown.iter().take(IN_WITNESS).map(|wait| wait.text.clone()));
     if waits.len() > IN_WITNESS {
         lines.push(format!("and {} more", waits.len() - IN_WITNESS));
     }

@@ -37,7 +37,7 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
     let mut mode = host.first_mode(story, request);
     let mut attempt = host.attempt(story, request, mode).unwrap_or_else(|| lacks_fork(request).into());
     loop {
-        let RunAttempt { result, need, .. } = attempt;
+        let RunAttempt { result, need, lacks_places, .. } = attempt;
         let next = match need {
             Some(Need::Controls) => return None,
             Some(Need::TimeIn(endless)) if request.loops.len() < MAX_ENDLESS_LOOPS => {
@@ -49,6 +49,8 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
             Some(Need::Threads) => Mode::Threads,
             Some(Need::MaybeRuntime) if lacks_runtime(host, story, request, &result) => Mode::Threads,
             _ => {
+                let result =
+                    if lacks_places { with_places(host, story, request, mode, result) } else { result };
                 host.accept(request);
                 return Some(RunResult { had_threads: mode == Mode::Threads, ..result });
             }
@@ -62,6 +64,19 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
             }
         }
     }
+}
+
+/// Repeats a run that may have a deadlock, and records where its futures wait. The repetition counts if it is the same run.
+fn with_places(
+    host: &mut dyn Host,
+    story: &Story,
+    request: &RunRequest,
+    mode: Mode,
+    first: RunResult,
+) -> RunResult {
+    let request = RunRequest { locates_futures: true, ..request.clone() };
+    let repeated = host.attempt(story, &request, mode).map(|attempt| attempt.result);
+    repeated.filter(|repeated| repeated.digest == first.digest).unwrap_or(first)
 }
 
 /// Returns the settings that a seed of a story file draws. Without controls, its run ends before any node starts.
@@ -122,8 +137,8 @@ impl RunResult {
 }
 
 /// Makes an attempt in this fork, and returns it as JSON for [`read_answer`].
-pub(super) fn answer(mode: Mode, attempt: impl FnOnce() -> RunAttempt) -> Vec<u8> {
-    if matches!(mode, Mode::Probe { .. } | Mode::FirstStep) {
+pub(super) fn answer(request: &RunRequest, mode: Mode, attempt: impl FnOnce() -> RunAttempt) -> Vec<u8> {
+    if request.locates_futures || matches!(mode, Mode::Probe { .. } | Mode::FirstStep) {
         silence();
     }
     mode.prepare();
@@ -241,7 +256,7 @@ impl Host for TestHost<'_> {
                 silence();
             }
             let run = || self.on_watched_thread(request, mode);
-            answer(mode, || if self.log.is_some() { guard::without_capture(run) } else { run() })
+            answer(request, mode, || if self.log.is_some() { guard::without_capture(run) } else { run() })
         };
         Some(read_answer(request, guard::in_fork(STEP, in_fork)))
     }

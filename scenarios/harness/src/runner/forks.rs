@@ -68,7 +68,7 @@ impl WorkerHost {
             let request = RunRequest { line_reader: stories.line_reader(), ..request };
             let story = stories.story_of(&request).expect("the worker has found the story");
             output.iter().filter(|_| holds_output).for_each(HeldOutput::capture);
-            answer(mode, || run::attempt(&story, &request, mode))
+            answer(&request, mode, || run::attempt(&story, &request, mode))
         };
         let start = |purpose| ServerState {
             process: ForkServer::start(purpose, STACK, &in_fork).map(Arc::new),
@@ -97,8 +97,8 @@ impl WorkerHost {
     }
 
     fn in_fork(&self, server: usize, request: &RunRequest, mode: Mode, may_reuse: bool) -> RunAttempt {
-        // The output of a probe is discarded, and must not displace that of the run which it examines.
-        if !matches!(mode, Mode::Probe { .. }) {
+        // The output of these attempts is discarded, and must not displace that of the run which they examine.
+        if !request.locates_futures && !matches!(mode, Mode::Probe { .. }) {
             _ = self.output.as_ref().map(|output| output.end(false));
         }
         let ask = || {
@@ -114,6 +114,10 @@ impl WorkerHost {
     /// Makes an attempt in a reusable fork if enough runs have passed. A new fork repeats all failures and a sample of
     /// the passes, and must agree.
     fn with_reuse(&mut self, index: usize, request: &RunRequest, mode: Mode) -> RunAttempt {
+        // Watching wakers changes constants, which a reused fork does not restore.
+        if request.locates_futures {
+            return self.in_fork(index, request, mode, false);
+        }
         let server = &self.servers[index];
         let is_waiting = |server: &ServerState| server.process.as_ref().is_ok_and(|it| it.has_waiting_fork());
         let may_reuse = server.passes >= PASSES_BEFORE_REUSE && !server.has_diverged;
@@ -195,9 +199,9 @@ impl Host for WorkerHost {
         let attempt = match mode {
             Mode::Here => self.snapshots.run(story, request).unwrap_or_else(here),
             Mode::Probe { .. } if self.runs_alone(request) => return None,
-            _ if self.runs_alone(request) => alone(request, &|| answer(mode, here)),
+            _ if self.runs_alone(request) => alone(request, &|| answer(request, mode, here)),
             Mode::Probe { .. } if self.servers.is_empty() => {
-                read_answer(request, guard::in_fork(STEP, || answer(mode, here)))
+                read_answer(request, guard::in_fork(STEP, || answer(request, mode, here)))
             }
             _ if self.servers.is_empty() => return None,
             Mode::Trial => self.with_reuse(0, request, mode),

@@ -75,6 +75,21 @@ pub(crate) struct Thread {
 }
 
 impl Process {
+    /// Returns whether it has a signal handler, or a file in which something outside of it can cause an event.
+    pub(crate) fn expects_events(&self) -> bool {
+        let is_open_to_others = |descriptor: &Descriptor| match &descriptor.file.kind {
+            Kind::Socket(socket) => !socket.is_unix(),
+            Kind::Inotify(_) | Kind::Pid(_) | Kind::Signals(_) | Kind::Terminal(_) | Kind::Timer(_) => true,
+            Kind::Counter(_)
+            | Kind::Device(_)
+            | Kind::Epoll(_)
+            | Kind::Inode(_)
+            | Kind::Pipe(_)
+            | Kind::Pseudo(_) => false,
+        };
+        self.signals.caught() != 0 || self.descriptors.borrow().values().any(is_open_to_others)
+    }
+
     pub(super) fn new(node: NodeId, pid: pid_t, command_line: Vec<u8>) -> Process {
         let streams = [
             (Device::EmptyInput, libc::O_RDONLY),

@@ -16,21 +16,6 @@ impl Frame<'_> {
             && !["std", "core", "alloc", "__rustc", "stormglass_sim"].into_iter().any(is_of)
             && !self.is_in_runtime_source()
     }
-
-    fn is_of_dependency(&self) -> bool {
-        self.source.contains("/registry/src/") || self.source.contains("/git/checkouts/")
-    }
-
-    /// Returns the line with the end of its path, which is the same on all machines; otherwise the function.
-    fn describe(&self) -> String {
-        let Some((line, _column)) = self.source.rsplit_once(':') else {
-            return self.function.rsplit_once("::h").map_or(self.function, |(name, _hash)| name).to_owned();
-        };
-        let parts: Vec<&str> = line.split('/').collect();
-        let source = parts.iter().rposition(|part| matches!(*part, "src" | "tests" | "examples"));
-        let first = source.unwrap_or(parts.len() - 1).saturating_sub(usize::from(self.is_of_dependency()));
-        parts[first..].join("/")
-    }
 }
 
 /// Returns the innermost place in the program. If that is in a dependency, also the user's line that has led there.

@@ -99,6 +99,11 @@ impl Initial {
         self.parts.iter().any(|part| part.memory().contains(&address))
     }
 
+    /// Returns whether other code may reach memory of a process whose main function has `captured` these words.
+    pub(super) fn shares_memory(&self, captured: &[usize]) -> bool {
+        self.inheritance.shares_memory(captured)
+    }
+
     /// Returns the variables for a process that starts.
     pub(super) fn start(&self, main: &AnyMain) -> Statics {
         let mut parts = self.parts.iter().map(|part| Part::new(part.start, part.content.clone())).collect();

@@ -102,6 +102,11 @@ impl Timers {
         self.slots.get(key.0.index() as usize).is_some_and(|timer| timer.planned != key.0)
     }
 
+    /// Returns whether a node has a timer that has not fired.
+    pub(crate) fn has_any_of(&self, node: NodeId) -> bool {
+        self.slots.iter().any(|timer| timer.waker.is_some() && timer.node == node)
+    }
+
     fn get(&mut self, key: TimerKey) -> Option<&mut Timer> {
         self.slots.get_mut(key.0.index() as usize).filter(|timer| timer.planned == key.0)
     }

@@ -8,7 +8,8 @@ use super::RunContext;
 use crate::faults::operator::Operator;
 use crate::faults::state::OverdueStop;
 use crate::outcome::verdict::{
-    Execution, NodeRecord, PriorFault, Process, ProcessEnd, ProcessKind, hang_in_stop,
+    Execution, Expectation, NodeRecord, PriorFault, Process, ProcessEnd, ProcessKind, ProgramState,
+    hang_in_stop,
 };
 use crate::outcome::{MissingEvidence, Remark};
 use crate::story::history::History;
@@ -34,6 +35,21 @@ impl RunContext {
         }
         let nodes = world.all_nodes().map(|node| self.node_record(node)).collect();
         self.evidence.set_final_state(nodes, !rules.ends_at_return, self.clients.awaits_answer());
+    }
+
+    /// Returns the programs, with their names, that still run although the story has given them time to finish, and that are
+    /// known neither as clients nor as servers. Call this before the world is dropped.
+    pub(crate) fn unfinished_programs(&self) -> Vec<(NodeId, String)> {
+        if self.setup.has_front_end || self.setup.story.ends_at_return || self.evidence.ended_by().is_some() {
+            return Vec::new();
+        }
+        let is_unfinished = |node: &NodeId| {
+            self.world.is_linked(*node)
+                && !self.clients.has_listened(*node)
+                && self.clients.program_state(*node) == ProgramState::Running
+                && self.clients.expectation(*node) == Expectation::Unknown
+        };
+        self.world.all_nodes().filter(is_unfinished).map(|node| (node, self.world.name(node))).collect()
     }
 
     fn record_hangs_in_stop(&self) {

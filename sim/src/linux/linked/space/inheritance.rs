@@ -6,8 +6,10 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Once;
+use std::sync::atomic::Ordering;
 
 use super::{WORD, bytes, load, words};
+use crate::engine::observed::SHARES_STATICS;
 use crate::linux::fork::executable::{Variable, find, variables};
 use crate::linux::fork::notes::note_once;
 use crate::linux::linked::environment;
@@ -89,6 +91,13 @@ impl Inheritance {
             fresh: changed.iter().filter(|it| is_fresh(it)).map(|it| it.variable).collect(),
             shared: shared.into_iter().chain(variables().iter().filter(|it| counts_threads(it))).collect(),
         }
+    }
+
+    /// Returns whether other code may reach memory of a process whose main function has `captured` these words.
+    pub(in crate::linux::linked) fn shares_memory(&self, captured: &[usize]) -> bool {
+        SHARES_STATICS.load(Ordering::Relaxed)
+            || self.shared.iter().any(|variable| variable.is_rust && variable.crate_name != "std")
+            || captured.iter().any(|word| is_heap(*word) || find(variables(), *word).is_some())
     }
 
     /// Returns the fresh variables into which a closure points. Its process needs the test's values of these.

@@ -47,6 +47,13 @@ pub(crate) fn begin(name: &str, options: &Options) {
     });
 }
 
+/// Returns the aligned words of a value, among which are its pointers.
+pub(crate) fn words_of<T>(value: &T) -> Vec<usize> {
+    let start = std::ptr::from_ref(value).expose_provenance();
+    // SAFETY: an aligned word of the value.
+    words(&(start..start + size_of::<T>())).map(|word| unsafe { load(word) }).collect()
+}
+
 /// Returns the addresses of the aligned words in a range.
 fn words(memory: &Range<usize>) -> impl Iterator<Item = usize> + use<> {
     (memory.start.next_multiple_of(WORD)..memory.end.saturating_sub(WORD - 1)).step_by(WORD)
