@@ -142,8 +142,10 @@ impl Frame<'_> {
     /// Returns whether this is Rust code that uses primitives, and does not implement them or run the program.
     fn is_of_user(&self) -> bool {
         const RUNTIME: &str = "std core alloc test libc rustix nix tokio mio lock_api flume __rustc";
-        const FAMILIES: [&str; 5] = ["stormglass_", "stormglass-", "futures", "parking_lot", "crossbeam"];
+        const FAMILIES: [&str; 6] =
+            ["stormglass_", "futures", "parking_lot", "crossbeam", "event_listener", "atomic_waker"];
         let is_runtime = |owner: &str| {
+            let owner = owner.replace('-', "_");
             RUNTIME.split(' ').any(|name| name == owner)
                 || FAMILIES.iter().any(|name| owner.starts_with(name))
                 || owner.contains(' ')

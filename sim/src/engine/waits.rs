@@ -1,7 +1,7 @@
 //! What the tasks and threads of a run that does not end wait for, and where.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::Location;
 use std::time::Duration;
 
@@ -84,6 +84,8 @@ pub(crate) struct Stack {
 /// A future that waits, as one of the wakers shows that it has stored.
 pub(crate) struct Suspended {
     pub(crate) node: NodeId,
+    /// The data of its wakers, which tells it from other futures.
+    pub(crate) address: usize,
     /// The thread whose `block_on` polls it; `None` if it is a task of tokio.
     pub(crate) thread: Option<TaskKey>,
     /// The call that has stored the waker.
@@ -251,19 +253,20 @@ fn of_task(
         _ => (describe(&world, task), task.site),
     };
     let (kind, is_main) = (primitive.map_or(WaitKind::Other, |it| it.kind), name == Some("main"));
+    // Of the threads of a runtime, one waits for its events. It counts the tasks, unless each has a line of its own.
+    let is_listed = |future: &&Suspended| future.node == task.node && future.thread.is_none();
+    let listed: BTreeSet<_> =
+        futures.unwrap_or_default().iter().filter(is_listed).map(|it| it.address).collect();
+    let counted = if task.wait == Wait::Events && listed.len() < tasks { tasks } else { 0 };
     if let Some(futures) = futures.filter(|_| kind == WaitKind::Runtime) {
-        let describe = |future: &Suspended| {
-            let wait = wait_sites::of_future(&future.backtrace);
-            let place = wait_sites::place(&future.backtrace).or_else(|| place.clone());
-            let line = Waiting::new(node, format!("{who} waits {}", wait.text), wait.kind, place.as_ref());
-            Waiting { site, is_main, ..line }
-        };
-        let mut lines: Vec<_> =
-            futures.iter().filter(|it| it.thread == Some(task.key)).map(describe).collect();
+        let polled = futures.iter().filter(|future| future.thread == Some(task.key));
+        let describe =
+            |future| Waiting { site, is_main, ..of_polled_future(node, &who, future, place.as_ref()) };
+        let mut lines: Vec<_> = polled.map(describe).collect();
         lines.dedup();
         // An idle worker says nothing that the lines of its tasks do not.
         let is_idle_worker = !is_main && place.is_none() && (task.wait != Wait::Events || sockets.is_empty());
-        if !lines.is_empty() || is_idle_worker {
+        if !lines.is_empty() || is_idle_worker && counted == 0 {
             return lines;
         }
     }
@@ -281,8 +284,7 @@ fn of_task(
         _ => what(&world, context, task.wait),
     };
     let mut line = Waiting::new(node, format!("{who} waits {wait}"), kind, place.as_ref());
-    // Of the threads of a runtime, one waits for its events.
-    match if task.wait == Wait::Events && futures.is_none() { tasks } else { 0 } {
+    match counted {
         0 => {}
         1 => line.text.push_str("; 1 spawned task of its tokio runtime waits"),
         tasks => line.text.push_str(&format!("; {tasks} spawned tasks of its tokio runtime wait")),
@@ -292,6 +294,12 @@ fn of_task(
         _ => None,
     };
     vec![Waiting { site, awaited_site, is_idle, is_main, ..line }]
+}
+
+/// Describes a future that a thread polls. If no code of the program is in the future, the place is that of the thread.
+fn of_polled_future(node: &str, who: &str, future: &Suspended, caller: Option<&Place>) -> Waiting {
+    let (wait, place) = (wait_sites::of_future(&future.backtrace), wait_sites::place(&future.backtrace));
+    Waiting::new(node, format!("{who} waits {}", wait.text), wait.kind, place.as_ref().or(caller))
 }
 
 /// Describes the tasks of tokio, with one line for all those of a node that wait at the same place.

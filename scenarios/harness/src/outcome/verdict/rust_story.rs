@@ -155,8 +155,14 @@ impl RustStory {
         gaps.extend(self.nothing_observed(activity));
         gaps.extend(self.not_recovered());
         gaps.extend(self.unobserved_faults(activity));
-        let unfinished =
-            self.nodes.iter().filter(|_| self.awaits_nodes).filter_map(NodeRecord::warning_of_unfinished);
+        let is_deadlocked = |node: &NodeRecord| {
+            let mut violations = failures.iter().map(|failure| &failure.violation);
+            violations.any(|it| {
+                it.kind() == ViolationKind::Deadlock && it.node.as_ref() == Some(&node.process.name)
+            })
+        };
+        let unfinished = self.nodes.iter().filter(|node| self.awaits_nodes && !is_deadlocked(node));
+        let unfinished = unfinished.filter_map(NodeRecord::warning_of_unfinished);
         let stuck = self.servers().filter(|server| server.is_stuck_in_restart());
         let stuck = stuck.map(|server| Remark::NotListening { node: &server.process.name }.to_string());
         tested.notes.extend(unfinished.chain(stuck).map(|warning| (warning, 1)));

@@ -334,7 +334,7 @@ pub(crate) fn suspended() -> Option<Vec<Suspended>> {
             calls.entry(call).or_insert_with(|| Call::new(log.backtraces[call].to_string())).keeper
         };
         for call in awaited(events, keeper_of) {
-            all.push(Suspended { node, thread, backtrace: calls[&call].backtrace.clone() });
+            all.push(Suspended { node, address: *data, thread, backtrace: calls[&call].backtrace.clone() });
         }
     }
     Some(all)
