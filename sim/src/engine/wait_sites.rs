@@ -156,7 +156,7 @@ impl Frame<'_> {
     }
 
     fn place(&self) -> Place {
-        let function = self.function.replace("::{{closure}}", "");
+        let function = self.function.replace("::{{closure}}", "").replace("::{{synthetic}}", "");
         let function = function.split("::{closure#").next().unwrap_or_default();
         let key = if self.source.is_empty() { function.to_owned() } else { self.describe() };
         let file = if self.is_of_dependency() { &key } else { self.source.trim_start_matches("./") };
@@ -203,7 +203,7 @@ mod tests {
     fn without_debug_information_the_place_has_functions() {
         let backtrace =
             "0: tokio::sync::notify::Notified::poll_notified\n1: pool::Pool::get::{{closure}}\n2: pool::get
-            3: bank::handle::{{closure}}\n4: tokio::sync::mutex::Mutex<T>::lock";
+            3: bank::handle::{{closure}}::{{synthetic}}\n4: tokio::sync::mutex::Mutex<T>::lock";
         assert_eq!(of_future(backtrace).text, "for a notification");
         assert_eq!(place(backtrace).unwrap().key, "pool::Pool::get, called from bank::handle");
     }

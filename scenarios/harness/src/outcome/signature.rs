@@ -377,7 +377,7 @@ mod tests {
         };
         assert_ne!(id_at(Some("a.rs:3; a.rs:5")), id_at(Some("a.rs:3; a.rs:9")));
         // A stored finding may lack the lines.
-        assert!(hash_text(b"deadlock: something can still happen").starts_with(&id_at(None)));
+        assert!(hash_text("deadlock: something can still happen".as_bytes()).starts_with(&id_at(None)));
     }
 
     #[test]

@@ -46,16 +46,16 @@ impl Deadlocks {
     }
 
     /// Adds the places to the failure that the simulator has reported, and adds those of the processes.
-    pub(super) fn add_to(self, failures: &mut Vec<Failure>) {
+    pub(super) fn add_to(&self, failures: &mut Vec<Failure>) {
         if let Some(failure) = failures.iter_mut().find(|it| it.violation.kind() == ViolationKind::Deadlock)
             && self.of_world.is_some()
         {
             *failure = Failure::new(
                 failure.verdict,
-                Violation { place: self.of_world, ..failure.violation.clone() },
+                Violation { place: self.of_world.clone(), ..failure.violation.clone() },
             );
         }
-        failures.extend(self.of_processes);
+        failures.extend_from_slice(&self.of_processes);
     }
 }
 

@@ -42,7 +42,6 @@ impl EndedRun<'_> {
 
         // Read all that the result needs from the simulator.
         let excused_panics = context.describe_excused_panics(sim.excused_panics());
-        let is_stalled = evidence.ended_by() == Some(Verdict::Liveness);
         let executables = sim.executables();
         evidence.note_executed(&executables.usage);
         let activity = sim.activity();
@@ -54,11 +53,7 @@ impl EndedRun<'_> {
         let story_kind = story.profile().of_run(!executables.usage.is_empty());
         let reached_limit =
             limits::take_violation(story_kind, &executables, self.world.events, &mut self.world.findings);
-        let deadlocks = Deadlocks::of(&sim, &self.world, context, request);
-        let lacks_places = deadlocks.lacks_places;
-        // If the run hangs, add what each task waits for to its failure and its trace.
-        let has_places = request.locates_futures || request.captures_stacks || request.trace.is_some();
-        waits::add(&sim, &mut self.world, is_stalled || deadlocks.has_stuck_process(), has_places);
+        let deadlocks = self.examine_waits(&sim);
         drop(sim);
         if let Some((verdict, violation)) = reached_limit
             && evidence.ended_by().is_none()
@@ -117,9 +112,20 @@ impl EndedRun<'_> {
             backtrace::append(&mut outcome, &self.world.findings);
         }
         trace_end::add_dispute(request, &mut outcome, self.world.trace.as_mut(), dispute);
-        let costs = CpuCosts::of(&executables.usage);
+        let (costs, lacks_places) = (CpuCosts::of(&executables.usage), deadlocks.lacks_places);
         let attempt = RunAttempt { costs, lacks_places, ..unsupported::explain(outcome).into() };
         CompletedRun { attempt, trace: self.world.trace, history }
+    }
+
+    /// Looks for deadlocks. If the run hangs, adds what each task waits for to its failure and its trace.
+    fn examine_waits(&mut self, sim: &Sim) -> Deadlocks {
+        let Self { request, context, .. } = *self;
+        let deadlocks = Deadlocks::of(sim, &self.world, context, request);
+        let is_stalled =
+            context.evidence.ended_by() == Some(Verdict::Liveness) || deadlocks.has_stuck_process();
+        let has_places = request.locates_futures || request.captures_stacks || request.trace.is_some();
+        waits::add(sim, &mut self.world, is_stalled, has_places);
+        deadlocks
     }
 
     /// Returns all failures and the other evidence. With `exports_history`, that includes the file for `--history`.
