@@ -286,6 +286,7 @@ impl World {
         }
         let command_line = options.command_line(name);
         let (program, files) = (name.to_owned(), std::mem::take(&mut options.files));
+        let captured = linked::space::words_of(&main);
         let main: AnyMain = Arc::new(move || {
             linked::space::begin(&program, &options);
             main.run()
@@ -293,6 +294,7 @@ impl World {
         // The process runs once the caller waits.
         let node = linked::add_process(name, command_line, main);
         with_world(|world| world.nodes[node.index()].observed.is_linked = true);
+        with_world(|world| world.nodes[node.index()].observed.captured = captured);
         with_world(|world| world.add_file_system(node));
         for file in files {
             if let Err(error) = self.disk(node, |disk| file.write(disk)) {

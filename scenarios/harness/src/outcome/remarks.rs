@@ -178,8 +178,8 @@ remarks! {
     /// A server that polls without a pause.
     Throttled { node } = "the simulator slowed {node} because it was busy, which can cause timeouts (see \
         docs/reference/executables.md)";
-    /// A test with several workers, whose binary has no symbols.
-    NoPreemptionPoints { why } = "races between tokio's tasks may stay hidden, because preemption points cannot be placed: \
+    /// A test whose binary has no symbols.
+    NoPreemptionPoints { why } = "races between tasks and threads were not tested, because preemption points cannot be placed: \
         {why}. `stormglass cargo test` compiles points into the program";
 
     // Earlier results.

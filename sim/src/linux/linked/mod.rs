@@ -11,6 +11,7 @@
 mod arch;
 mod blocks;
 mod calls;
+pub(crate) mod deadlock;
 mod entrance;
 mod environment;
 mod exit;

@@ -6,18 +6,20 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Once;
+use std::sync::atomic::Ordering;
 
 use super::{WORD, bytes, load, words};
+use crate::engine::observed::SHARES_STATICS;
 use crate::linux::fork::executable::{Variable, find, variables};
 use crate::linux::fork::notes::note_once;
 use crate::linux::linked::environment;
 use crate::model::collect::CollectByInsert;
 use crate::process::AnyMain;
 
-/// Crates whose variables are copied. What these own is never changed or freed, but for the two below.
+/// Crates whose variables are copied. What these own is never changed or freed, but for those below.
 const TRUSTED: [&str; 6] =
     ["std", "test", "iced_x86", "stormglass_sim", "stormglass_harness", "stormglass_frontends"];
-const PANIC_HOOK: &str = "std::panicking::HOOK";
+const PANIC_HOOKS: [&str; 2] = ["std::panicking::HOOK", "stormglass_sim::engine::panics::PANIC_HOOK"];
 const BACKTRACE_CACHE: &str = "::MAPPINGS_CACHE";
 
 /// Returns whether this is the counter of std's thread ids, which all processes share. The test starts their main threads, so with
@@ -58,7 +60,7 @@ impl Inheritance {
         let is_swapped = |it: &&Variable| memory.iter().any(|range| range.contains(&it.memory.start));
         let is_examined = |it: &&Variable| {
             let is_trusted = TRUSTED.contains(&&*it.crate_name) || it.memory.start == environment::address();
-            !is_trusted || it.name == PANIC_HOOK || it.name.ends_with(BACKTRACE_CACHE)
+            !is_trusted || PANIC_HOOKS.contains(&&*it.name) || it.name.ends_with(BACKTRACE_CACHE)
         };
         let changed: Vec<_> =
             variables().iter().filter(is_swapped).filter(is_examined).filter_map(Changed::of).collect();
@@ -89,6 +91,13 @@ impl Inheritance {
             fresh: changed.iter().filter(|it| is_fresh(it)).map(|it| it.variable).collect(),
             shared: shared.into_iter().chain(variables().iter().filter(|it| counts_threads(it))).collect(),
         }
+    }
+
+    /// Returns whether other code may reach memory of a process whose main function has `captured` these words.
+    pub(in crate::linux::linked) fn shares_memory(&self, captured: &[usize]) -> bool {
+        SHARES_STATICS.load(Ordering::Relaxed)
+            || self.shared.iter().any(|variable| variable.is_rust && variable.crate_name != "std")
+            || captured.iter().any(|word| is_heap(*word) || find(variables(), *word).is_some())
     }
 
     /// Returns the fresh variables into which a closure points. Its process needs the test's values of these.
