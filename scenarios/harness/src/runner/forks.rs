@@ -107,8 +107,13 @@ impl WorkerHost {
             let holds_output = may_reuse || mode == Mode::Trial;
             let message = serde_json::to_vec(&(request, mode, holds_output)).map_err(io::Error::from)?;
             // A thread that never blocks cannot end its run at the timeout by itself.
-            let limit = request.timeout.filter(|_| mode == Mode::Threads).map_or(STEP, |timeout| timeout.min(STEP));
-            if may_reuse { server.in_reused_fork(limit, &message) } else { server.in_new_fork(limit, &message) }
+            let limit =
+                request.timeout.filter(|_| mode == Mode::Threads).map_or(STEP, |timeout| timeout.min(STEP));
+            if may_reuse {
+                server.in_reused_fork(limit, &message)
+            } else {
+                server.in_new_fork(limit, &message)
+            }
         };
         read_answer(request, ask())
     }

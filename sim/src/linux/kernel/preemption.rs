@@ -12,7 +12,7 @@ use super::caller::Caller;
 use super::clock::pass;
 use super::failure::{Result, errno};
 use crate::engine::trace::code;
-use crate::engine::{WorldState, with_world};
+use crate::engine::{CONTEXT, WorldState, with_world};
 use crate::model::random::{DecisionKind, Overrides, StreamId, StreamName, name_hash};
 use crate::schedule::strategy::{Dice, Schedule};
 use crate::{NodeId, task};
@@ -60,15 +60,15 @@ impl Policy {
     fn of(world: &WorldState) -> Policy {
         let mut dice = Dice::new(world.chance.hash_key());
         Policy {
-            distance_bits: knob(0) as u32 + dice.below(knob(1)) as u32,
+            distance_bits: 2 + dice.below(6) as u32,
             stalls: 1 + dice.below(4),
-            long_one_in: dice.power(1, knob(3) as u32),
+            long_one_in: dice.power(1, 5),
         }
     }
 
     /// Returns the points before the decision that has these bits, and this many before it.
     fn distance(&self, bits: u64, decisions: u64) -> u64 {
-        Dice::new(!bits).power(0, self.distance_bits + (1 + decisions / knob(2)).ilog2())
+        Dice::new(!bits).power(0, self.distance_bits + (1 + decisions / DENSE_DECISIONS).ilog2())
     }
 
     /// Returns the value of a decision. Long stalls take from 0.5 to 4 ms, so that another request may arrive.
@@ -226,8 +226,12 @@ fn decide(world: &mut WorldState, node: NodeId, stream: StreamId, policy: &Polic
     let charged_until = world.nodes[node.index()].stalls_charged_until.max(world.now);
     let may_be_long = !world.stalls.have_ended && charged_until - world.now <= STALL_SHARE * LONGEST_STALL;
     let most = if may_be_long { LONGEST_STALL } else { SHORTEST_STALL };
-    match world.chance.decide(stream, DecisionKind::Below, 0, |bits| policy.switch(bits).min(most)).min(most)
-    {
+    // A short switch that lets nothing else run would only cost time, and be one more to remove from a failure.
+    let has_company = may_others_run(world);
+    let draw = |bits| {
+        Some(policy.switch(bits).min(most)).filter(|it| has_company || *it > SHORTEST_STALL).unwrap_or(0)
+    };
+    match world.chance.decide(stream, DecisionKind::Below, 0, draw).min(most) {
         0 => None,
         YIELD => Some(Switch::Yield),
         nanos => {
@@ -239,6 +243,17 @@ fn decide(world: &mut WorldState, node: NodeId, stream: StreamId, policy: &Polic
             Some(Switch::Stall(Duration::from_nanos(nanos)))
         }
     }
+}
+
+/// Returns whether another task is ready, or may be within the shortest stall.
+fn may_others_run(world: &WorldState) -> bool {
+    let is_task_ready = CONTEXT.with(|context| {
+        // A strategy keeps the ready tasks to itself.
+        context.has_strategy.get()
+            || context.has_woken.get()
+            || context.executor.try_borrow().map_or(true, |executor| executor.ready() > 0)
+    });
+    is_task_ready || !world.wakers.is_empty() || world.queue.may_have_event_by(world.now + SHORTEST_STALL)
 }
 
 impl Caller<'_> {
@@ -262,15 +277,4 @@ impl Caller<'_> {
             self.kernel.let_time_pass().await;
         }
     }
-}
-
-// KNOB
-fn knob(index: usize) -> u64 {
-    let _ = DENSE_DECISIONS;
-    static K: std::sync::OnceLock<[u64; 4]> = std::sync::OnceLock::new();
-    K.get_or_init(|| {
-        std::env::var("KNOB").map_or([2, 6, 32, 5], |it| {
-            Vec::from_iter(it.split(',').map(|it| it.parse().unwrap())).try_into().unwrap()
-        })
-    })[index]
 }

@@ -205,6 +205,13 @@ impl Queue {
         }
     }
 
+    /// Returns whether an event of the current tick is due by a time. It may have been cancelled.
+    #[cfg(has_kernel)]
+    pub(crate) fn may_have_event_by(&self, latest: u64) -> bool {
+        let late = self.late.peek().map(|Reverse(entry)| entry);
+        self.sorted.last().into_iter().chain(late).any(|entry| entry.at <= latest)
+    }
+
     /// Advances to the next tick with entries; `None` if there is none.
     fn turn(&mut self, is_stale: &impl Fn(Planned) -> bool) -> Option<()> {
         if self.is_list {

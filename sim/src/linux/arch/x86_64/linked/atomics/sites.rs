@@ -116,46 +116,42 @@ impl<'a> Finder<'a> {
 
     /// Returns whether some bytes of a function look like a site. This is many times faster than decoding it.
     ///
-    /// It reads tens of megabytes, also in unoptimised builds. So the loop calls no function for an ordinary byte.
+    /// It reads tens of megabytes, also in unoptimised builds. So the loop calls no function for most bytes.
     pub(super) fn may_have_sites(&self, function: &Function) -> bool {
-        let mut rest = self.image.code(&function.code);
-        let address_in = |after: &[u8], distance| {
-            (function.code.end - after.len()).wrapping_add_signed(i32::from_le_bytes(distance) as isize)
-        };
-        while let [byte, next @ ..] = rest {
-            let is_suspect = match (*byte, next) {
-                // `call distance`
-                (0xe8, &[a, b, c, d, ref after @ ..]) => {
-                    let callee = address_in(after, [a, b, c, d]);
-                    callee % 16 == 0 && self.functions.is_operation(callee)
-                }
-                // `call [rip + distance]` and `mov register, [rip + distance]`
-                (0xff | 0x8b, &[operand, a, b, c, d, ref after @ ..]) if operand & 0xc7 == 5 => {
-                    self.operation_in(address_in(after, [a, b, c, d])).is_some()
-                }
-                // `lock`, before optional prefixes for the operand's size
-                (0xf0, [0x66, 0x40..=0x4f, rest @ ..] | [0x66 | 0x40..=0x4f, rest @ ..] | rest) => {
-                    is_lockable(rest)
-                }
-                // `xchg` with memory
-                (0x86 | 0x87, &[..0xc0, ..]) => {
-                    self.begins_exchange(function, function.code.end - rest.len())
-                }
-                // `pause`
-                (0xf3, [0x90, ..]) => true,
-                _ => false,
-            };
-            if is_suspect {
+        let code = self.image.code(&function.code);
+        let (mut index, mut pair, length) = (0, 0, code.len());
+        while index < length {
+            pair = (pair << 8 | code[index] as usize) & 0xffff;
+            if MAY_BEGIN_SITE[pair] && index > 0 && self.may_be_site(function, &code[index - 1..]) {
                 return true;
             }
-            rest = next;
+            index += 1;
         }
         self.has_inlined(&function.code)
     }
 
-    /// Returns whether an `xchg` has its opcode at this address, unless the bytes before it show that it is more likely a part
-    /// of another instruction: a conditional jump, or the distance of a call or of an operand.
-    fn begins_exchange(&self, function: &Function, address: usize) -> bool {
+    /// Returns whether the rest of a function begins with what looks like a site.
+    fn may_be_site(&self, function: &Function, rest: &[u8]) -> bool {
+        let address_in = |after: &[u8], distance| {
+            (function.code.end - after.len()).wrapping_add_signed(i32::from_le_bytes(distance) as isize)
+        };
+        match *rest {
+            [CALL, a, b, c, d, ref after @ ..] => {
+                let callee = address_in(after, [a, b, c, d]);
+                callee % 16 == 0 && self.functions.is_operation(callee)
+            }
+            [CALL_INDIRECTLY | LOAD, _, a, b, c, d, ref after @ ..] => {
+                self.operation_in(address_in(after, [a, b, c, d])).is_some()
+            }
+            // These are the low bytes of a number, such as the offset of a local variable.
+            [LOCK | 0x86 | 0x87, _, 0, 0, ..] | [LOCK, 0xff, 0xff, 0xff, ..] if rest[1] & 0xc7 != 5 => false,
+            [LOCK | 0x86 | 0x87 | 0xf3, ..] => self.is_in_operation(function, function.code.end - rest.len()),
+            _ => false,
+        }
+    }
+
+    /// Returns whether the byte at an address is likely a part of an atomic instruction.
+    fn is_in_operation(&self, function: &Function, address: usize) -> bool {
         // A decoder that starts anywhere finds the real instructions after a few bytes.
         let start = function.code.start.max(address - 32);
         let code = self.image.code(&(start..function.code.end));
@@ -164,7 +160,7 @@ impl<'a> Finder<'a> {
         while decoder.ip() <= address as u64 {
             decoder.decode_out(&mut instruction);
         }
-        instruction.mnemonic() == Mnemonic::Xchg
+        self.site_of(&instruction, false).is_some()
     }
 
     /// Returns a function with its sites, if it has any.
@@ -202,16 +198,27 @@ impl<'a> Finder<'a> {
     }
 }
 
-/// Returns whether these bytes begin with the opcode of an instruction that may have a `lock`, and a memory operand.
-fn is_lockable(bytes: &[u8]) -> bool {
-    matches!(
-        bytes,
-        [0x0f, 0xab | 0xb0 | 0xb1 | 0xb3 | 0xba | 0xbb | 0xc0 | 0xc1 | 0xc7, ..0xc0, ..]
-            | [
-                0x00 | 0x01 | 0x08 | 0x09 | 0x20 | 0x21 | 0x28 | 0x29 | 0x30 | 0x31 | 0x80 | 0x81 | 0x83,
-                ..0xc0,
-                ..
-            ]
-            | [0xf6 | 0xf7 | 0xfe | 0xff, ..0xc0, ..]
-    )
-}
+const CALL: u8 = 0xe8;
+const CALL_INDIRECTLY: u8 = 0xff;
+const LOAD: u8 = 0x8b;
+const LOCK: u8 = 0xf0;
+
+/// Whether the opcode of a site may begin with two bytes, of which the first is the higher one of the index.
+static MAY_BEGIN_SITE: [bool; 1 << 16] = {
+    let (mut table, mut pair) = ([false; 1 << 16], 0);
+    while pair < table.len() {
+        table[pair] = match (pair as u16).to_be_bytes() {
+            [CALL, _] | [CALL_INDIRECTLY, 0x15] => true,
+            // The operand is `[rip + distance]`.
+            [LOAD, operand] => operand & 0xc7 == 5,
+            // A prefix for the operand's size, or the opcode of an instruction that may be locked.
+            [LOCK, 0x66 | 0x40..=0x4f | 0x0f | 0x80..=0x83 | 0xf6 | 0xf7 | 0xfe | 0xff] => true,
+            [LOCK, opcode] => opcode < 0x38 && opcode & 6 == 0,
+            // `xchg` with memory, and `pause`.
+            [0x86 | 0x87, ..0xc0] | [0xf3, 0x90] => true,
+            _ => false,
+        };
+        pair += 1;
+    }
+    table
+};
