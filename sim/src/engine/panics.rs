@@ -1,17 +1,14 @@
 //! Panics in a world. They are recorded as findings and not printed.
-//!
-//! The simulator's panic hook stays the one that std calls. A hook that the program sets is kept here, and runs after it.
-#![expect(clippy::disallowed_types, reason = "the lock replaces that of std's hook")]
 
 use std::any::Any;
 use std::backtrace::Backtrace;
 use std::cell::RefCell;
 use std::panic::PanicHookInfo;
-use std::sync::{OnceLock, PoisonError, RwLock};
 
 use crate::engine::place::place;
 use crate::engine::{CONTEXT, is_simulated};
 use crate::guard;
+use crate::guard::panic_hook::{self, Recorder};
 
 /// The message, location and backtrace of a panic, recorded by the panic hook.
 pub(crate) struct Note {
@@ -41,52 +38,9 @@ thread_local! {
     static NOTE: RefCell<Option<Note>> = const { RefCell::new(None) };
 }
 
-/// A panic hook.
-pub(crate) type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
-
-/// The hook that was set before the simulator's.
-static EARLIER_HOOK: OnceLock<Hook> = OnceLock::new();
-
-/// The hook that the program has set since. Each process has its own, and `linked/space/inheritance.rs` knows this name.
-static PANIC_HOOK: RwLock<Option<Hook>> = RwLock::new(None);
-
-/// Sets the simulator's panic hook, once per process, and keeps the program from replacing it.
+/// Makes the panics of worlds findings.
 pub(crate) fn install() {
-    EARLIER_HOOK.get_or_init(|| {
-        let earlier = std::panic::take_hook();
-        std::panic::set_hook(Box::new(on_panic));
-        #[cfg(has_kernel)]
-        crate::linux::interpose::panic_hook::redirect(
-            |hook| drop(replace_hook(Some(hook))),
-            || replace_hook(None),
-        );
-        earlier
-    });
-}
-
-/// Replaces the program's hook as `set_hook` and `take_hook` of std would, and returns the previous one.
-#[cfg(has_kernel)]
-fn replace_hook(hook: Option<Hook>) -> Hook {
-    assert!(!std::thread::panicking(), "cannot modify the panic hook from a panicking thread");
-    let previous = std::mem::replace(&mut *PANIC_HOOK.write().unwrap_or_else(PoisonError::into_inner), hook);
-    previous.unwrap_or_else(|| Box::new(default_hook))
-}
-
-fn on_panic(info: &PanicHookInfo<'_>) {
-    if is_simulated() {
-        record(info);
-    }
-    match &*PANIC_HOOK.read().unwrap_or_else(PoisonError::into_inner) {
-        Some(hook) => hook(info),
-        None => default_hook(info),
-    }
-}
-
-/// Prints a panic, unless it is in a world. That may capture a backtrace, during which no thread may fork.
-fn default_hook(info: &PanicHookInfo<'_>) {
-    if !is_simulated() {
-        guard::without_forks(|| EARLIER_HOOK.wait()(info));
-    }
+    panic_hook::record_with(Recorder { applies: is_simulated, record });
 }
 
 fn record(info: &PanicHookInfo<'_>) {

@@ -70,6 +70,7 @@ pub(crate) mod fresh_thread;
 mod host_usage;
 mod needs;
 pub(crate) mod output;
+pub(crate) mod panic_hook;
 mod remains;
 pub(crate) mod role;
 mod watcher;

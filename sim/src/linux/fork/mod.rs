@@ -135,12 +135,12 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
 fn prepare() {
     prepare_trials();
     may_have_logger();
-    crate::linux::linked::find_points();
+    crate::linux::interpose::points::find();
 }
 
 /// Does the part of that work which runs without processes need.
 fn prepare_trials() {
-    crate::engine::panics::install();
+    crate::guard::panic_hook::install();
     // Before the fork, so that a missing trap is reported once.
     crate::linux::interpose::trap::is_available();
     notes::given();

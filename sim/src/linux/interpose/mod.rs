@@ -10,7 +10,7 @@
 #![expect(unsafe_code, reason = "defining functions of libc is foreign code")]
 
 #[cfg_attr(target_arch = "aarch64", path = "../arch/aarch64/interpose/mod.rs")]
-#[cfg_attr(target_arch = "x86_64", path = "../arch/x86_64/interpose.rs")]
+#[cfg_attr(target_arch = "x86_64", path = "../arch/x86_64/interpose/mod.rs")]
 pub(crate) mod arch;
 mod blocked;
 mod effects;
@@ -21,6 +21,7 @@ mod machine;
 mod network;
 mod ordinary;
 pub(crate) mod panic_hook;
+pub(crate) mod points;
 pub(crate) mod process;
 mod random;
 mod sequence;

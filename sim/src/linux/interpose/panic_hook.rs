@@ -6,8 +6,8 @@
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 
-use crate::engine::panics::Hook;
 use crate::guard;
+use crate::guard::panic_hook::Hook;
 use crate::linux::fork::notes::note_once;
 
 /// Makes all later calls of the two functions go to these. The originals are unusable afterwards.

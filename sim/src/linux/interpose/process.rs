@@ -30,6 +30,8 @@ pub(crate) struct ProcessCalls {
     pub(crate) before_clock: fn(),
     /// Returns the number of CPUs, from 1 to 64.
     pub(crate) processors: fn() -> u32,
+    /// Makes the switch that is due at a preemption point, and returns the number of points until the next call.
+    pub(crate) renew_points: fn() -> u64,
     /// `getaddrinfo`
     pub(crate) look_up: unsafe fn(*const c_char, *const c_char, *const addrinfo, *mut *mut addrinfo) -> c_int,
     /// `pthread_create`, which is the first argument.

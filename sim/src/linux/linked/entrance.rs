@@ -13,7 +13,7 @@ use super::points::Goal;
 use super::statics::Statics;
 use super::thread::Thread;
 use super::waiting::{answer, answer_at_once, wait};
-use super::{LINKED, faults, life, names, points, thread};
+use super::{LINKED, faults, life, names, point, points, thread};
 use crate::NodeId;
 use crate::engine::with_world;
 use crate::engine::{CONTEXT, events};
@@ -38,6 +38,7 @@ pub(super) fn install() {
         processors: || {
             if is_linked(thread::current().running.process.node) { LINKED.kernel.processors() } else { 1 }
         },
+        renew_points: points::renew,
         look_up: |host, service, hints, found| {
             // SAFETY: the program has passed these to `getaddrinfo`, which has the same conditions.
             answer(|| unsafe { names::look_up(host, service, hints, found) })
@@ -143,7 +144,7 @@ unsafe fn system_call(call: &Call) -> Option<c_long> {
     };
     if is_futex_wake(call) && result.is_some_and(|woken| woken > 0) {
         // The woken thread may get ahead, also before code without atomic operations.
-        points::point();
+        point();
     }
     result
 }

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use libc::{siginfo_t, ucontext_t};
 
-use super::arch::{leave_stub, leave_wild_call, stack_pointer};
+use super::arch::{leave_wild_call, stack_pointer};
 use super::place;
 use super::thread::{self, Thread};
 use crate::engine::lifecycle::{self, StopKind};
@@ -15,6 +15,7 @@ use crate::engine::property::found;
 use crate::engine::{panics, with_world};
 use crate::guard::{self, unguarded};
 use crate::linux::fork::FAULTS;
+use crate::linux::interpose::arch::leave_stub;
 use crate::linux::interpose::process::process;
 use crate::outcome::FindingKind;
 

@@ -33,10 +33,9 @@ mod thread;
 mod turn;
 mod waiting;
 
+pub use crate::linux::interpose::points::point;
 pub(crate) use hosted::on_threads;
 pub(crate) use life::add_process;
-pub(crate) use points::find_points;
-pub use points::point;
 pub(crate) use thread::stacks;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -95,7 +94,7 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
 /// Prepares a fork server, so that its runs with processes can reuse a fork.
 pub fn prepare_fork_server() {
     // A run repeats this attempt if it has failed, and reports why.
-    _ = arch::place_points();
+    _ = crate::linux::interpose::points::install();
     spare::prepare();
 }
 

@@ -1,7 +1,6 @@
 //! The preemption points of linked processes. The kernel decides at which of them a thread switches.
 //!
-//! On x86-64 the points are written into the running program, around its atomic operations. `stormglass cargo` compiles them
-//! in instead. A point only stalls a thread, and never makes a ready future pending.
+//! A point only stalls a thread, and never makes a ready future pending.
 //!
 //! [`run_on`] deals with locks that a preempted thread shares with the test, [`idle_worker`] lets tokio's other tasks run
 //! during a stall, and [`sightings`] writes the places of switches into a trace.
@@ -14,27 +13,25 @@ use std::cell::{Cell, RefCell};
 use std::ffi::c_long;
 use std::future::{Future, poll_fn};
 use std::pin::pin;
-use std::sync::atomic::{AtomicPtr, Ordering};
 use std::task::Poll;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 pub(super) use self::run_on::{Goal, run_on, run_on_before_stop};
 use self::sightings::Sighting;
+use super::LINKED;
 use super::thread::{self, Thread};
 use super::waiting::{answer_at_once, wait};
-use super::{LINKED, arch};
 use crate::engine::{CONTEXT, with_world, workers};
 use crate::guard;
-use crate::linux::interpose::process::{any_process, process};
+use crate::linux::interpose::points::{self, LEFT};
+use crate::linux::interpose::process::process;
 use crate::linux::kernel::Switch;
 
 /// The points that code which is never preempted may pass between two events before it is assumed to spin.
 const SPINNING: u64 = 50_000;
 
 thread_local! {
-    /// The points that this thread may pass before it calls [`on_last_point`]. Zero stands for unlimited.
-    pub(super) static LEFT: Cell<u64> = const { Cell::new(1) };
     /// The number of events when this thread, which is never preempted, last used up its points.
     static EVENTS: Cell<Option<u64>> = const { Cell::new(None) };
 }
@@ -71,53 +68,24 @@ pub(super) struct Preemption {
     sighted: Cell<usize>,
 }
 
-/// Returns the variable by which the points of a build by `stormglass cargo` reach the simulator.
-fn hook_of_compiled_points() -> Option<&'static AtomicPtr<()>> {
-    // SAFETY: the runtime of `stormglass cargo` has a variable of this type under this name.
-    unsafe {
-        libc::dlsym(libc::RTLD_DEFAULT, c"stormglass_points_1".as_ptr()).cast::<AtomicPtr<()>>().as_ref()
-    }
-}
-
-/// Searches the code of this program for its points, so that its forks need not.
-pub(crate) fn find_points() {
-    arch::find_points(hook_of_compiled_points().is_some());
-}
-
 /// Turns the points of this fork on, before its first process.
 pub(super) fn install() {
-    let placed = arch::place_points();
-    match hook_of_compiled_points() {
-        Some(hook) => hook.store(point as *mut (), Ordering::Relaxed),
-        None => LINKED.missing_points.set(placed.err()),
-    }
+    LINKED.missing_points.set(points::install().err());
 }
 
-/// Passes a preemption point. It does nothing outside of a process.
-pub extern "C" fn point() {
-    if process().is_some() && LEFT.replace(LEFT.get().wrapping_sub(1)) == 1 {
-        on_last_point();
-    }
-}
-
-/// Handles the last point that the running thread was granted, and grants more.
-pub(super) extern "C" fn on_last_point() {
-    // SAFETY: `errno` lives as long as the thread. The interrupted code may be about to read it.
-    let errno = unsafe { *libc::__errno_location() };
-    let left = match process().and_then(|_| thread::try_current()).filter(|it| it.points.are_on.get()) {
+/// Makes the switch that is due, and returns the number of points until the next call.
+pub(super) fn renew() -> u64 {
+    match process().and_then(|_| thread::try_current()).filter(|thread| thread.points.are_on.get()) {
         // Generic code that the simulator calls has points too. The next one may be outside of it.
         Some(_) if !is_world_free() => 1,
         Some(thread) => answer_at_once(|| thread.renew_points()),
         None => guard::unguarded(help_spinning_code),
-    };
-    LEFT.set(left);
-    // SAFETY: this thread's `errno` lives as long as the thread.
-    unsafe { *libc::__errno_location() = errno };
+    }
 }
 
 /// Lets preempted threads run on if the test or a native node seems to spin on a lock that one of them holds.
 fn help_spinning_code() -> u64 {
-    if is_world_free() && any_process().is_some() {
+    if is_world_free() {
         let events = Some(with_world(|world| world.events));
         if EVENTS.replace(events) == events {
             run_on(Goal::Rest, |_| true);
@@ -143,7 +111,7 @@ pub(super) fn on_new_thread(creator: &Thread, new: &Thread) {
     let (running, node) = (&creator.running, creator.running.process.node);
     let is_linked = with_world(|world| world.nodes[node.index()].observed.is_linked);
     let is_wanted = is_linked && workers::workers_in_environment().is_none_or(|count| count > 1);
-    if (is_wanted || hook_of_compiled_points().is_some()) && !running.is_parallel.replace(true) {
+    if (is_wanted || points::are_compiled_in()) && !running.is_parallel.replace(true) {
         running.logs.stop_sampling();
         // The creator was granted points for a thread that is alone.
         LEFT.set(1);
@@ -163,7 +131,6 @@ pub(super) fn on_new_thread(creator: &Thread, new: &Thread) {
 }
 
 impl Thread {
-    /// Makes the switch that is due, and returns the number of points until the next call.
     fn renew_points(&'static self) -> u64 {
         if self.points.run_on.get().is_some() {
             return self.pass_point_out_of_turn();

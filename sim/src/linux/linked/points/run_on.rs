@@ -6,10 +6,11 @@
 
 use std::ffi::c_int;
 
-use super::{LEFT, is_world_free};
+use super::is_world_free;
 use crate::NodeId;
 use crate::engine::{CONTEXT, PreemptionHooks, executor, with_world};
 use crate::guard;
+use crate::linux::interpose::points::LEFT;
 use crate::linux::kernel::{self, Call};
 use crate::linux::linked::LINKED;
 use crate::linux::linked::parked::{self, ThreadData};

@@ -92,3 +92,12 @@ unsafe extern "C" fn handle(registers: &mut [u64; 32], instruction: u32) {
     // SAFETY: this thread's `errno` lives as long as the thread.
     unsafe { *libc::__errno_location() = errno };
 }
+
+/// Does nothing, because only the code of x86-64 is rewritten.
+pub(crate) fn find_points(_has_compiled_points: bool) {}
+
+pub(crate) fn place_points() -> Result<(), &'static str> {
+    Err("an ordinary build has them only on x86-64")
+}
+
+pub(crate) fn leave_stub(_: &mut libc::mcontext_t) {}

@@ -18,15 +18,6 @@ pub(super) fn block_swapper() -> Option<SwapBlocks> {
     None
 }
 
-/// Does nothing, because only the code of x86-64 is rewritten.
-pub(super) fn find_points(_has_compiled_points: bool) {}
-
-pub(super) fn place_points() -> Result<(), &'static str> {
-    Err("an ordinary build has them only on x86-64")
-}
-
-pub(super) fn leave_stub(_: &mut libc::mcontext_t) {}
-
 /// Returns a word of memory, whatever its type is.
 ///
 /// # Safety

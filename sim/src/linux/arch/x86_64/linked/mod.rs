@@ -1,6 +1,5 @@
 //! What linked processes need of x86-64.
 
-mod atomics;
 mod counter;
 mod swap;
 pub(super) mod switch;
@@ -8,7 +7,6 @@ pub(super) mod switch;
 use std::ffi::CStr;
 use std::ops::Range;
 
-pub(super) use self::atomics::{find_points, leave_stub, place_points};
 pub(super) use self::counter::trap_counter;
 pub(super) use self::swap::block_swapper;
 

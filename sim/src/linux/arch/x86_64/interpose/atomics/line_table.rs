@@ -32,7 +32,7 @@ pub(super) fn atomic_code(image: &Image) -> Vec<Range<usize>> {
     found
 }
 
-/// Returns the number by which the rows of a compilation unit name `sync/atomic.rs`.
+/// Returns the number by which the rows of a compilation unit name the file of that module.
 fn index_of_atomics(program: &IncompleteLineProgram<Bytes<'_>>, names: Bytes<'_>) -> Option<u64> {
     let ends_with = |value: AttributeValue<Bytes<'_>>, end: &[u8]| match value {
         AttributeValue::String(text) => text.ends_with(end),

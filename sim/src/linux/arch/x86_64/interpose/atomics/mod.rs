@@ -27,7 +27,7 @@ type Plan = Result<Patches, &'static str>;
 static PLAN: OnceLock<Plan> = OnceLock::new();
 
 /// Finds the atomic operations of this program and writes their stubs. This changes no existing code.
-pub(in crate::linux::linked) fn find_points(has_compiled_points: bool) {
+pub(crate) fn find_points(has_compiled_points: bool) {
     PLAN.get_or_init(|| guard::unguarded(|| plan(has_compiled_points)));
 }
 
@@ -58,7 +58,7 @@ fn plan(has_compiled_points: bool) -> Plan {
 ///
 /// # Errors
 /// Why the program has no points.
-pub(in crate::linux::linked) fn place_points() -> Result<(), &'static str> {
+pub(crate) fn place_points() -> Result<(), &'static str> {
     const FORBIDDEN: &str = "this host does not let a program change its code through /proc/self/mem";
     let patches = PLAN.get().expect("every fork is prepared").as_ref().map_err(|why| *why)?;
     // A fork server has written them for all its forks. The last one tells, since all are written at once.
@@ -71,7 +71,7 @@ pub(in crate::linux::linked) fn place_points() -> Result<(), &'static str> {
 }
 
 /// Moves the state of a thread that has faulted in a stub to the original instruction, where it can be unwound.
-pub(in crate::linux::linked) fn leave_stub(state: &mut libc::mcontext_t) {
+pub(crate) fn leave_stub(state: &mut libc::mcontext_t) {
     let address = &mut state.gregs[libc::REG_RIP as usize];
     if let Some(Ok(patches)) = PLAN.get()
         && let Some(origin) = patches.origin_of(*address as usize)

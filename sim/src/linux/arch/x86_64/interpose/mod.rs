@@ -4,6 +4,8 @@
 //! code of a world runs. The handler passes it to the [entrance](super::entrance), and makes it itself if that has no answer.
 //! It runs on the stack of the caller, so a thread of a process can wait in it.
 
+mod atomics;
+
 use std::ffi::{c_int, c_long, c_ulong, c_void};
 use std::mem::zeroed;
 use std::ptr::{null, null_mut};
@@ -11,6 +13,7 @@ use std::sync::OnceLock;
 
 use libc::{siginfo_t, ucontext_t};
 
+pub(crate) use self::atomics::{find_points, leave_stub, place_points};
 use super::entrance::{Origin, answer};
 use super::{ROLE, unguarded};
 use crate::linux::syscall::{Call, on_host};

@@ -4,7 +4,7 @@ use std::arch::{asm, naked_asm};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::guard::role::ROLE;
-use crate::linux::linked::points::{LEFT, on_last_point};
+use crate::linux::interpose::points::{LEFT, on_last_point};
 
 /// The bytes below the stack pointer that a function may use.
 pub(super) const RED_ZONE: usize = 128;
