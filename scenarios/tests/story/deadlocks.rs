@@ -20,8 +20,17 @@ use super::run;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Returns how a report names the line of this file that ends with a comment.
+/// Returns whether this program has debug information. Without it, a report names functions instead of lines.
+fn has_lines() -> bool {
+    static ANSWER: std::sync::OnceLock<bool> = std::sync::OnceLock::new();
+    *ANSWER.get_or_init(|| std::backtrace::Backtrace::force_capture().to_string().contains("deadlocks.rs:"))
+}
+
+/// Returns the start of how a report names the line of this file that ends with a comment.
 fn line(comment: &str) -> String {
+    if !has_lines() {
+        return "story::deadlocks::".to_owned();
+    }
     let index =
         include_str!("deadlocks.rs").lines().position(|line| line.ends_with(&format!("// {comment}")));
     format!("tests/story/deadlocks.rs:{}", index.unwrap() + 1)
@@ -42,17 +51,17 @@ fn deadlock_of(story: &str, seed: u64) -> (String, String) {
 fn assert_deadlock(story: &str, waits: &[(&str, &str)], decisive: &[&str]) -> String {
     let (witness, place) = deadlock_of(story, 1);
     for (text, comment) in waits {
-        let at = line(comment) + ":";
+        let at = line(comment) + if has_lines() { ":" } else { "" };
         assert!(
             witness.lines().any(|wait| wait.contains(text) && wait.contains(&at)),
             "{text} at {at}:\n{witness}"
         );
     }
-    assert_eq!(
-        Vec::from_iter(place.split("; ")),
-        Vec::from_iter(decisive.iter().map(|it| line(it))),
-        "{witness}"
-    );
+    if has_lines() {
+        assert_eq!(place, Vec::from_iter(decisive.iter().map(|it| line(it))).join("; "), "{witness}");
+    } else {
+        assert!(place.split("; ").all(|function| function.starts_with(&line(decisive[0]))), "{place}");
+    }
     witness
 }
 
@@ -201,8 +210,9 @@ fn the_signature_is_the_same_in_all_seeds() {
     let result: Value = serde_json::from_str(&run(folder.path(), &words).has(2, &[]).stdout).unwrap();
     let failures = result["stories"][0]["failures"].as_object().unwrap();
     let signature = format!("deadlock: something can still happen at {}", line("reader"));
-    assert_eq!(Vec::from_iter(failures.keys()), [&signature]);
-    assert_eq!(failures[&signature]["count"], 6);
+    let (found, failure) = failures.iter().next().unwrap();
+    assert!(found.starts_with(&signature) && failures.len() == 1, "{failures:?}");
+    assert_eq!(failure["count"], 6);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Tests the setting `workers`. `sim/tests/tokio_versions` has more races.
+//! Tests that stories find races, and how they report them. `sim/tests/tokio_versions` has more races.
 #![cfg(all(target_arch = "x86_64", target_env = "gnu"))]
 #![expect(
     clippy::disallowed_methods,
@@ -41,20 +41,54 @@ async fn in_own_runtime(stage: Stage) {
     stage.world().wait(stage.world().process("server", main)).await;
 }
 
-#[story(seeds = 10, from = 1)]
+#[story(workers = 1, seeds = 10, from = 1)]
 async fn one_worker(stage: Stage) {
+    in_main_runtime(stage).await;
+}
+
+#[story(from = 1)]
+#[ignore = "another test runs it"]
+async fn drawn_workers(stage: Stage) {
     in_main_runtime(stage).await;
 }
 
 #[story(workers = 2, from = 1)]
 #[ignore = "another test runs it"]
-async fn two_workers(stage: Stage) {
-    in_main_runtime(stage).await;
+async fn needs_no_preemption() {
+    tokio::spawn(async {}).await.unwrap();
+    panic!("a planted bug");
+}
+
+/// Takes a free lock repeatedly, and asserts that this takes less than 200 µs.
+async fn measures_microseconds() {
+    let (count, start) = (Mutex::new(0), std::time::Instant::now());
+    for _ in 0..5 {
+        *count.lock().await += 1;
+    }
+    assert!(start.elapsed() < Duration::from_micros(200), "it took too long");
 }
 
 #[story(from = 1)]
+#[ignore = "another test runs it"]
+async fn needs_a_stall() {
+    measures_microseconds().await;
+}
+
+#[story(seeds = 30, from = 1)]
+async fn a_fair_schedule_rules_stalls_out() {
+    stormglass::use_fair_schedule();
+    measures_microseconds().await;
+}
+
+#[story(timeout = "1s", from = 1)]
+#[ignore = "another test runs it"]
+fn loops_without_points() {
+    while std::hint::black_box(true) {}
+}
+
+#[story(workers = 1, from = 1)]
 #[should_panic(expected = "an update is lost")]
-async fn the_variable_needs_no_setting(stage: Stage) {
+async fn the_variable_of_a_process_overrides_the_setting(stage: Stage) {
     let options = Options::new().env("TOKIO_WORKER_THREADS", "2");
     stage.world().wait(stage.world().process_with("server", options, add_twice)).await;
 }
@@ -93,26 +127,54 @@ async fn a_client_gets_the_lock_that_a_crashed_server_held(stage: Stage) {
     assert!(world.wait(client).await.is_success());
 }
 
-fn fuzz(before: &[&str], story: &str, options: &[&str]) -> Ran {
+fn fuzz(story: &str, options: &[&str]) -> Ran {
     let folder = tempfile::tempdir().unwrap();
     let story = format!("story/parallel/{story}");
     let command = ["stormglass", "fuzz", &story, "--from", "1", "--seeds", "10", "--jobs", "1"];
-    run(folder.path(), &[before, &command, options].concat())
+    run(folder.path(), &[&command, options].concat())
 }
 
 #[test]
 fn a_pass_with_one_worker_says_what_it_has_not_tested() {
     const NOTE: &str = "not tested: races between tokio's tasks";
-    fuzz(&[], "one_worker", &["-v"]).has(0, &[NOTE]);
-    assert!(!fuzz(&[], "one_worker", &[]).has(0, &[]).text.contains(NOTE));
-    let parallel = fuzz(&["TOKIO_WORKER_THREADS=2"], "one_worker", &["-v"]).has(1, &["an update is lost"]);
-    assert!(!parallel.text.contains(NOTE) && !parallel.text.contains("may stay hidden"), "{}", parallel.text);
+    fuzz("one_worker", &["-v"]).has(0, &[NOTE]);
+    assert!(!fuzz("one_worker", &[]).has(0, &[]).text.contains(NOTE));
+    let parallel = fuzz("a_fair_schedule_rules_stalls_out", &["-v"]).has(0, &[]);
+    assert!(!parallel.text.contains("races between"), "{}", parallel.text);
+}
+
+#[test]
+fn a_failure_that_needs_no_preemption_shrinks_to_none() {
+    let folder = tempfile::tempdir().unwrap();
+    let failed =
+        run(folder.path(), &["--ignored", "parallel::needs_no_preemption"]).has(101, &["a planted bug"]);
+    let finding = std::fs::read_to_string(folder.path().join(failed.after("-- stormglass replay "))).unwrap();
+    let finding: serde_json::Value = serde_json::from_str(&finding).unwrap();
+    assert!(
+        finding["overrides"]["calm_streams"].as_array().unwrap().contains(&"switches".into()),
+        "{finding}"
+    );
+    assert!(!failed.text.contains("preempted"), "{}", failed.text);
+}
+
+#[test]
+fn a_failure_that_needs_a_stall_names_the_line_that_rules_it_out() {
+    let folder = tempfile::tempdir().unwrap();
+    let failed = run(folder.path(), &["--ignored", "parallel::needs_a_stall"]);
+    failed.has(101, &["it took too long", "needs a thread to stall for", "`stage.use_fair_schedule();`"]);
+}
+
+#[test]
+fn a_thread_that_never_blocks_is_stopped_at_the_timeout() {
+    fuzz("loops_without_points", &["--fail-fast"]).has(2, &["HANG", "1 s"]);
 }
 
 #[test]
 fn a_race_shrinks_to_few_preemptions_and_replays() {
     let folder = tempfile::tempdir().unwrap();
-    let failed = run(folder.path(), &["--ignored", "parallel::two_workers"]).has(101, &["an update is lost"]);
+    let failed =
+        run(folder.path(), &["--ignored", "parallel::drawn_workers"]).has(101, &["an update is lost"]);
+    assert!(!failed.text.contains("needs a thread to stall"), "{}", failed.text);
     let finding = failed.after("-- stormglass replay ");
     run(folder.path(), &["stormglass", "replay", finding, "--trace", "trace.jsonl"])
         .has(1, &["an update is lost"]);
@@ -130,7 +192,17 @@ fn a_program_without_symbols_says_that_it_has_no_points() {
     let strip = Command::new("strip").arg(std::env::current_exe().unwrap()).arg("-o").arg(&stripped).status();
     assert!(strip.unwrap().success());
     let mut command = Command::new(stripped);
-    command.args(["stormglass", "fuzz", "story/parallel/two_workers", "--seeds", "2", "--jobs", "1"]);
+    command.args([
+        "stormglass",
+        "fuzz",
+        "story/parallel/a_fair_schedule_rules_stalls_out",
+        "--from",
+        "1",
+        "--seeds",
+        "5",
+        "--jobs",
+        "1",
+    ]);
     let output = String::from_utf8(command.current_dir(&folder).output().unwrap().stdout).unwrap();
     stormglass_harness::internal::RemarkKind::NoPreemptionPoints.assert_in(&output);
     let words = output.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -1,4 +1,4 @@
-"""Compares how often seeds find six races, on Stormglass with its default settings and on shuttle."""
+"""Compares how often seeds find some races, on Stormglass with its default settings and on shuttle."""
 
 import argparse
 import json
@@ -13,7 +13,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 PROFILE = HERE.parents[2] / "scenarios/harness/src/testing/story_test/profile.toml"
 PROFILES = {"default": [], "tutorial": ["--config", str(PROFILE)]}
-RACES = ["rwlock", "watch", "notify", "parking_lot", "atomics", "threads"]
+RACES = ["rwlock", "watch", "notify", "parking_lot", "atomics", "threads", "once"]
 
 
 def build(profile: str, folder: Path) -> dict[str, str]:

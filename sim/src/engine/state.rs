@@ -48,7 +48,7 @@ pub(crate) struct Stalls {
     pub(crate) total: u64,
     /// The end of the latest stall at a preemption point.
     pub(crate) last_end: u64,
-    /// Whether a thread has passed millions of points without a rest, and so probably spins.
+    /// Whether a thread has passed millions of points without a rest, and so may never end.
     pub(crate) has_spinning_thread: bool,
     /// Whether the run needs a fair schedule, in which stalls take only a microsecond.
     pub(crate) have_ended: bool,

@@ -40,7 +40,7 @@ impl WorldState {
 
     /// Returns the timeout (in CPU time) if the run has exceeded it, and `None` otherwise.
     pub(crate) fn expired_timeout(&self) -> Option<Duration> {
-        // Linked processes run in a fork, where only the campaign's longer limit on real time applies, unless one spins.
+        // Linked processes run in a fork, where only the campaign's longer limit on real time applies, unless one never rests.
         let applies = self.executables.report.usage.is_empty()
             && (!crate::guard::is_fork() || self.stalls.has_spinning_thread);
         let limit = self.executables.time_limit.filter(|_| applies)?;

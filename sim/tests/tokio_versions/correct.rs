@@ -55,9 +55,8 @@ fn a_thread_spins_until_another_has_run_even_with_one_worker() {
         let is_done = AtomicBool::new(false);
         std::thread::scope(|scope| {
             scope.spawn(|| is_done.store(true, Release));
-            while !is_done.load(Acquire) {
-                spin_loop();
-            }
+            #[expect(clippy::missing_spin_loop, reason = "the loads must suffice")]
+            while !is_done.load(Acquire) {}
         });
     };
     let test = async |world: World| _ = world.wait(world.process("server", main)).await;
@@ -65,16 +64,27 @@ fn a_thread_spins_until_another_has_run_even_with_one_worker() {
 }
 
 #[test]
-fn an_endless_loop_reaches_the_limit_of_the_run() {
+fn a_livelock_soon_reaches_a_timeout() {
     let main = || {
-        let count = AtomicU64::new(0);
-        while black_box(&count).fetch_add(1, Relaxed) < u64::MAX {}
+        while !black_box(&AtomicBool::new(false)).load(Relaxed) {
+            spin_loop();
+        }
     };
     let test = async |world: World| {
-        let waited = time::timeout(Duration::from_secs(60), world.wait(world.process("server", main))).await;
-        assert!(waited.is_err());
+        assert!(time::timeout(10_000 * MS, world.wait(world.process("server", main))).await.is_err());
     };
     assert!(run(1, Config::default(), None, test).starts_with("holds"));
+}
+
+#[test]
+fn long_work_takes_no_more_time_than_on_linux() {
+    let main = || {
+        let (count, start) = (AtomicU64::new(0), Instant::now());
+        while black_box(&count).fetch_add(1, Relaxed) < 20_000_000 {}
+        assert!(start.elapsed() < 1000 * MS, "RACE: {:?}", start.elapsed());
+    };
+    let test = async |world: World| _ = world.wait(world.process("server", main)).await;
+    assert_eq!(first_race(1, None, test), None);
 }
 
 #[test]
@@ -100,7 +110,9 @@ fn registers_and_flags_survive_a_switch() {
         let (count, mut sum, mut failures) = (AtomicU64::new(0), start, 0);
         for step in 0..2000 {
             sum = sum * 0.999 + step as f64;
-            failures += u64::from(black_box(&count).compare_exchange(step / 2, step / 2 + 1, Relaxed, Relaxed).is_err());
+            failures += u64::from(
+                black_box(&count).compare_exchange(step / 2, step / 2 + 1, Relaxed, Relaxed).is_err(),
+            );
         }
         (sum, failures)
     }

@@ -11,6 +11,7 @@ struct Counting(Mutex<usize>);
 
 // SAFETY: all memory comes from the system's allocator, and goes back to it.
 unsafe impl GlobalAlloc for Counting {
+    #[inline(always)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         *self.0.lock().unwrap() += 1;
         // SAFETY: the caller keeps the same contract.
@@ -32,6 +33,8 @@ fn finding(seed: u64, is_atomic: bool) -> String {
         for _ in 0..50 {
             let mut guard = count.lock().unwrap();
             let seen = std::hint::black_box(Box::new(*guard));
+            // SAFETY: frees the block with its layout. This copy of the allocator's code is in the task.
+            unsafe { ALLOCATOR.dealloc(ALLOCATOR.alloc(Layout::new::<u64>()), Layout::new::<u64>()) };
             if !is_atomic {
                 drop(guard);
                 guard = count.lock().unwrap();

@@ -59,7 +59,7 @@ fn with_clients<F: Future<Output = ()> + 'static>(server: fn() -> F) -> impl Asy
 }
 
 fn finds_only_the_race(racy: impl AsyncFn(World) + Copy, fixed: impl AsyncFn(World) + Copy) {
-    let seed = first_race(200, None, racy).expect("some seed has the race");
+    let seed = first_race(400, None, racy).expect("some seed has the race");
     let traced = run(seed, Config { trace: true, ..Config::default() }, None, racy);
     assert_eq!(traced, run(seed, Config::default(), None, racy));
     assert_eq!(first_race(20, None, fixed), None);

@@ -22,7 +22,9 @@ async fn count<T: Default + Send + Sync + 'static>(add: fn(&T), read: fn(&T) -> 
 
 /// The race reads and writes in two steps, and its fix in one.
 fn finds_lost_update<T: Default + Send + Sync + 'static>(racy: fn(&T), fixed: fn(&T), read: fn(&T) -> u64) {
-    let test = |add| async move |world: World| _ = world.wait(world.process("server", move || count(add, read))).await;
+    let test = |add| {
+        async move |world: World| _ = world.wait(world.process("server", move || count(add, read))).await
+    };
     finds_only_the_race(test(racy), test(fixed));
 }
 
@@ -57,13 +59,24 @@ fn an_update_is_lost_in_a_watch_channel() {
         let seen = *sender.borrow();
         sender.send_replace(seen + 1);
     };
-    finds_lost_update(racy, |channel| channel.0.send_modify(|count| *count += 1), |channel| *channel.0.borrow());
+    finds_lost_update(
+        racy,
+        |channel| channel.0.send_modify(|count| *count += 1),
+        |channel| *channel.0.borrow(),
+    );
 }
 
 /// Both operations are ordinary `mov`s on x86-64.
 #[test]
 fn an_update_is_lost_between_a_relaxed_load_and_store() {
     let racy = |count: &AtomicU64| count.store(std::hint::black_box(count.load(Relaxed)) + 1, Relaxed);
+    finds_lost_update(racy, |count| _ = count.fetch_add(1, Relaxed), |count| count.load(Relaxed));
+}
+
+/// The optimiser makes one instruction of both.
+#[test]
+fn an_update_is_lost_in_an_increment_without_a_lock() {
+    let racy = |count: &AtomicU64| count.store(count.load(Relaxed).wrapping_add(1), Relaxed);
     finds_lost_update(racy, |count| _ = count.fetch_add(1, Relaxed), |count| count.load(Relaxed));
 }
 

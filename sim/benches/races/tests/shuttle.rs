@@ -25,4 +25,4 @@ macro_rules! tests {
     };
 }
 
-tests!(rwlock watch notify parking_lot atomics threads);
+tests!(rwlock watch notify parking_lot atomics threads once);

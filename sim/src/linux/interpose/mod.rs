@@ -9,6 +9,7 @@
 //! signal handlers and libraries that start before `main` may call these functions.
 #![expect(unsafe_code, reason = "defining functions of libc is foreign code")]
 
+mod allocator_locks;
 #[cfg_attr(target_arch = "aarch64", path = "../arch/aarch64/interpose/mod.rs")]
 #[cfg_attr(target_arch = "x86_64", path = "../arch/x86_64/interpose/mod.rs")]
 pub(crate) mod arch;

@@ -5,12 +5,14 @@
 use std::cell::Cell;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use super::arch;
 use super::process::{any_process, process};
+use super::{allocator_locks, arch};
 
 thread_local! {
     /// The points that this thread may pass before it calls [`on_last_point`]. Zero stands for unlimited.
     pub(crate) static LEFT: Cell<u64> = const { Cell::new(1) };
+    /// Whether this thread may have been spinning since the flag was cleared. Its code says so by `hint::spin_loop`.
+    pub(crate) static MAY_SPIN: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Returns the variable by which the points of a build by `stormglass cargo` reach the simulator.
@@ -36,13 +38,21 @@ pub(crate) fn find() {
 /// Why the program has none.
 pub(crate) fn install() -> Result<(), &'static str> {
     let placed = arch::place_points();
+    allocator_locks::find();
     let Some(hook) = hook_of_compiled_points() else { return placed };
     hook.store(point as *mut (), Ordering::Relaxed);
     Ok(())
 }
 
-/// Passes a preemption point. It does nothing outside of a process.
+/// Passes a preemption point that was compiled in. It does nothing outside of a process.
 pub extern "C" fn point() {
+    // Such a build has no points at the hints.
+    MAY_SPIN.set(true);
+    pass();
+}
+
+/// Counts a point, as the stubs do.
+pub(crate) fn pass() {
     if process().is_some() && LEFT.replace(LEFT.get().wrapping_sub(1)) == 1 {
         on_last_point();
     }
@@ -52,8 +62,12 @@ pub extern "C" fn point() {
 pub(super) extern "C" fn on_last_point() {
     // SAFETY: `errno` lives as long as the thread. The interrupted code may be about to read it.
     let errno = unsafe { *libc::__errno_location() };
-    // The test may pass points before it creates its first process.
-    LEFT.set(any_process().map_or(10_000, |calls| (calls.renew_points)()));
+    LEFT.set(match any_process() {
+        _ if allocator_locks::is_in_allocator() => 1,
+        Some(calls) => (calls.renew_points)(),
+        // The test may pass points before it creates its first process.
+        None => 10_000,
+    });
     // SAFETY: this thread's `errno` lives as long as the thread.
     unsafe { *libc::__errno_location() = errno };
 }

@@ -27,11 +27,11 @@ const BUSY_CALLS: u64 = 200;
 const FIRST_BUSY_POINTS: u64 = 100 * BUSY_POINTS;
 /// The virtual time of [`BUSY_POINTS`], which is about what they take on Linux.
 const BUSY_TIME: Duration = Duration::from_micros(10);
-/// After this many rounds without a rest, that time doubles with every [`DOUBLING_ROUNDS`], up to [`BUSY_MOST`]. So a timeout
-/// ends a livelock within seconds.
+/// After this many rounds without a rest, that time doubles with every [`DOUBLING_ROUNDS`] in which the thread may have been
+/// spinning, up to [`BUSY_MOST`]. So a timeout ends a livelock within seconds, while long work keeps its realistic time.
 const STEADY_ROUNDS: u32 = 10_000;
 const DOUBLING_ROUNDS: u32 = 500;
-const BUSY_MOST: Duration = Duration::from_millis(500);
+const BUSY_MOST: Duration = Duration::from_millis(4);
 /// The nanoseconds of waiting that make up for being busy once.
 const REST: u64 = 50_000;
 
@@ -149,6 +149,9 @@ pub(crate) struct Pace {
     points: AtOnce,
     /// How often it was busy, less its rests.
     busy_rounds: Cell<u32>,
+    /// Whether it may have been spinning in this round, and in how many since [`STEADY_ROUNDS`].
+    is_spinning: Cell<bool>,
+    spinning_rounds: Cell<u32>,
     /// The time at which it continues, unless it waits for something else.
     continues_at: Cell<u64>,
     calls: AtOnce,
@@ -158,6 +161,10 @@ impl Pace {
     /// Returns the number of points after which the thread must call [`renew`](Self::renew).
     pub(crate) fn granted(&self) -> u64 {
         self.granted.get()
+    }
+
+    pub(crate) fn note_spinning(&self) {
+        self.is_spinning.set(true);
     }
 
     /// Grants more points. Returns the switch that is due first. A thread that is not `parallel` only lets time pass when busy.
@@ -205,12 +212,16 @@ impl Pace {
     fn busy(&self, world: &mut WorldState, node: NodeId) -> Switch {
         self.busy_rounds.update(|rounds| rounds.saturating_add(1));
         let excess = self.busy_rounds.get().saturating_sub(STEADY_ROUNDS);
+        self.spinning_rounds
+            .update(|rounds| rounds.saturating_add(self.is_spinning.take().into()).min(excess));
         if excess == 1 {
             world.stalls.has_spinning_thread = true;
             let name = world.node_name(node).to_owned();
             world.executables.report.throttled.insert(name);
         }
-        Switch::Busy((BUSY_TIME * (1 << (excess / DOUBLING_ROUNDS).min(20))).min(BUSY_MOST))
+        Switch::Busy(
+            (BUSY_TIME * (1 << (self.spinning_rounds.get() / DOUBLING_ROUNDS).min(20))).min(BUSY_MOST),
+        )
     }
 }
 
@@ -264,6 +275,8 @@ impl Caller<'_> {
             return errno(libc::EINVAL);
         }
         let pace = &self.thread.pace;
+        // Its points do not tell.
+        pace.note_spinning();
         if let Some(switch) = pace.renew(self.process.node, self.thread.tid, true) {
             switch.happen().await;
         }

@@ -13,14 +13,14 @@ use super::points::Goal;
 use super::statics::Statics;
 use super::thread::Thread;
 use super::waiting::{answer, answer_at_once, wait};
-use super::{LINKED, faults, life, names, point, points, thread};
+use super::{LINKED, faults, life, names, points, thread};
 use crate::NodeId;
 use crate::engine::with_world;
 use crate::engine::{CONTEXT, events};
 use crate::guard::{progress, unguarded};
 use crate::linux::fork::FAULTS;
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
-use crate::linux::interpose::refuse_confined;
+use crate::linux::interpose::{self, refuse_confined};
 use crate::linux::kernel::{self, Action, Call, Caller, Delivery, Failure, Key, Result, Signal};
 use crate::linux::syscall::OVERCOMMIT;
 use crate::process::Exit;
@@ -144,7 +144,7 @@ unsafe fn system_call(call: &Call) -> Option<c_long> {
     };
     if is_futex_wake(call) && result.is_some_and(|woken| woken > 0) {
         // The woken thread may get ahead, also before code without atomic operations.
-        point();
+        interpose::points::pass();
     }
     result
 }

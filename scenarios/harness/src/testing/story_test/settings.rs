@@ -206,6 +206,7 @@ impl Settings {
             .min_seeds(if self.time.is_some() { 2 } else { self.max_seeds().max(2) });
         let mut story = self.sometimes.iter().copied().fold(story, Story::sometimes);
         story.rules = self.rules.clone();
+        story.timeout = self.limits.timeout.or(story.timeout);
         story.known.clone_from(&self.known);
         if let Some(limit) = self.limit {
             story = story.limit(limit);

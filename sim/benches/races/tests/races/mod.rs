@@ -1,4 +1,4 @@
-//! Six races and their fixes. The including file chooses the libraries.
+//! Races and their fixes. The including file chooses the libraries.
 
 use super::sync::atomic::Ordering::SeqCst;
 use super::sync::atomic::{AtomicBool, AtomicU64};
@@ -8,10 +8,16 @@ use super::{parking_lot, thread, tokio};
 const ATTEMPTS: usize = 20;
 
 /// Two tasks each add one to a counter ten times.
-async fn count<T: Send + Sync + 'static>(new: fn() -> T, add: fn(&T, bool), read: fn(&T) -> u64, is_fixed: bool) {
+async fn count<T: Send + Sync + 'static>(
+    new: fn() -> T,
+    add: fn(&T, bool),
+    read: fn(&T) -> u64,
+    is_fixed: bool,
+) {
     for _ in 0..ATTEMPTS {
         let counter = Arc::new(new());
-        let adder = |counter: Arc<T>| tokio::spawn(async move { (0..10).for_each(|_| add(&counter, is_fixed)) });
+        let adder =
+            |counter: Arc<T>| tokio::spawn(async move { (0..10).for_each(|_| add(&counter, is_fixed)) });
         for task in [adder(counter.clone()), adder(counter.clone())] {
             task.await.unwrap();
         }
@@ -59,6 +65,21 @@ pub async fn atomics(is_fixed: bool) {
         false => count.store(count.load(SeqCst) + 1, SeqCst),
     };
     count(|| AtomicU64::new(0), add, |count| count.load(SeqCst), is_fixed).await;
+}
+
+/// The same race with a single chance, where the others have hundreds.
+pub async fn once(is_fixed: bool) {
+    let count = Arc::new(AtomicU64::new(0));
+    let add = |count: Arc<AtomicU64>| async move {
+        match is_fixed {
+            true => _ = count.fetch_add(1, SeqCst),
+            false => count.store(count.load(SeqCst) + 1, SeqCst),
+        }
+    };
+    for task in [tokio::spawn(add(count.clone())), tokio::spawn(add(count.clone()))] {
+        task.await.unwrap();
+    }
+    assert!(count.load(SeqCst) == 2, "an update is lost");
 }
 
 pub async fn threads(is_fixed: bool) {

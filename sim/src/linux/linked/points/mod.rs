@@ -24,7 +24,7 @@ use super::thread::{self, Thread};
 use super::waiting::{answer_at_once, wait};
 use crate::engine::{CONTEXT, with_world, workers};
 use crate::guard;
-use crate::linux::interpose::points::{self, LEFT};
+use crate::linux::interpose::points::{self, LEFT, MAY_SPIN};
 use crate::linux::interpose::process::process;
 use crate::linux::kernel::Switch;
 
@@ -136,6 +136,9 @@ impl Thread {
             return self.pass_point_out_of_turn();
         }
         let pace = &self.in_kernel.pace;
+        if MAY_SPIN.take() {
+            pace.note_spinning();
+        }
         if let Some(switch) =
             pace.renew(self.running.process.node, self.in_kernel.tid, self.running.is_parallel.get())
         {

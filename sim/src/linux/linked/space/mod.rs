@@ -49,9 +49,13 @@ pub(crate) fn begin(name: &str, options: &Options) {
 
 /// Returns the aligned words of a value, among which are its pointers.
 pub(crate) fn words_of<T>(value: &T) -> Vec<usize> {
+    // Without this function, a debugger would stop in an iterator that is named after the value's type.
+    fn read(memory: Range<usize>) -> Vec<usize> {
+        // SAFETY: an aligned word of the value.
+        words(&memory).map(|word| unsafe { load(word) }).collect()
+    }
     let start = std::ptr::from_ref(value).expose_provenance();
-    // SAFETY: an aligned word of the value.
-    words(&(start..start + size_of::<T>())).map(|word| unsafe { load(word) }).collect()
+    read(start..start + size_of::<T>())
 }
 
 /// Returns the addresses of the aligned words in a range.

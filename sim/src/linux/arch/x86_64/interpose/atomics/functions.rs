@@ -37,8 +37,9 @@ const EXEMPT: [&str; 14] = [
 
 /// The beginnings of the paths of functions that only keep books. They make nine in ten operations of a server, and switches
 /// there would take the place of those between the program's own operations.
-const BOOKKEEPING: [&str; 14] = [
+const BOOKKEEPING: [&str; 15] = [
     "alloc::sync::Arc<T,A> as core::clone::Clone",
+    "alloc::sync::Weak<T,A> as core::ops::drop::Drop",
     "std::panicking::panic_count::",
     "std::sync::poison::Flag::",
     "tokio::runtime::blocking::pool::",
@@ -91,7 +92,7 @@ pub(super) struct Functions<'a> {
     names: &'a [u8],
     /// The addresses of the [`OPERATIONS`], in ascending order. Unoptimised code calls them.
     operations: Vec<usize>,
-    special: Vec<(Range<usize>, Treatment)>,
+    special: Vec<(usize, Treatment)>,
 }
 
 impl<'a> Functions<'a> {
@@ -126,12 +127,13 @@ impl<'a> Functions<'a> {
             if is_operation(&path) {
                 self.operations.push(function.code.start);
             } else if ALLOCATOR.contains(&path.trim_start_matches("__rustc::")) {
-                self.special.push((function.code.clone(), Treatment::Allocator));
+                self.special.push((function.code.start, Treatment::Allocator));
             } else if HAND_OVERS.contains(&&*path) {
-                self.special.push((function.code.clone(), Treatment::HandOver));
+                self.special.push((function.code.start, Treatment::HandOver));
             }
         }
         self.operations.sort_unstable();
+        self.special.sort_unstable_by_key(|(start, _)| *start);
     }
 
     fn symbol(&self, function: &Function) -> &'a str {
@@ -144,8 +146,9 @@ impl<'a> Functions<'a> {
         self.all.iter()
     }
 
-    pub(super) fn special(&self) -> impl Iterator<Item = (&Range<usize>, Treatment)> {
-        self.special.iter().map(|(code, treatment)| (code, *treatment))
+    pub(super) fn treatment(&self, function: &Function) -> Option<Treatment> {
+        let index = self.special.binary_search_by_key(&function.code.start, |(start, _)| *start).ok()?;
+        Some(self.special[index].1)
     }
 
     pub(super) fn is_operation(&self, address: usize) -> bool {
@@ -154,8 +157,7 @@ impl<'a> Functions<'a> {
 
     /// Returns whether to search a function. The points of an operation that is a function are where it is called.
     pub(super) fn gets_points(&self, function: &Function) -> bool {
-        let is_special = self.special.iter().any(|(code, _)| *code == function.code);
-        !is_special && !self.is_operation(function.code.start) && gets_points(self.symbol(function))
+        !self.is_operation(function.code.start) && gets_points(self.symbol(function))
     }
 }
 
@@ -167,8 +169,10 @@ fn path_of(symbol: &str) -> Option<String> {
 fn is_operation(path: &str) -> bool {
     // The newer mangling ends with the generic arguments.
     let name = path.split("::<").next().and_then(|path| path.rsplit("::").next()).unwrap_or_default();
-    // `fetch_update` calls a closure, and is treated like any other caller of operations.
+    // `fetch_update` calls a closure, and is treated like any other caller of operations. So is the method of a
+    // program's own trait, whose path begins with the atomic type in the newer mangling.
     path.starts_with("core::sync::atomic::")
+        && !path.contains(" as ")
         && name != "fetch_update"
         && OPERATIONS.iter().any(|start| name.starts_with(start))
 }
@@ -206,6 +210,7 @@ mod tests {
             ("_ZN4core4sync6atomic18AtomicPtr$LT$T$GT$4load17h2126c5d3ab4222caE", true),
             ("_RINvNtNtCs1_4core4sync6atomic11atomic_loadyECs2_4shop", true),
             ("_RNvMNtNtCs1_4core4sync6atomicNtB2_9AtomicU645store", true),
+            ("_RNvXCs2_4shopNtNtNtCs1_4core4sync6atomic9AtomicU64NtB2_3Ext9store_sum", false),
             ("_ZN4core4sync6atomic9AtomicU643new17hddc4f0085dc81648E", false),
             ("_ZN4core4sync6atomic9AtomicU6412fetch_update17hddc4f0085dc81648E", false),
         ] {

@@ -4,6 +4,7 @@
 //! a jump to a *stub*, which calls the [`routines`] that count points. The search happens once, before the first fork, and
 //! each fork that runs processes only writes the jumps.
 
+mod folded;
 mod functions;
 mod image;
 mod line_table;
@@ -15,7 +16,7 @@ use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 use std::sync::OnceLock;
 
-use self::functions::{Functions, Treatment};
+use self::functions::Functions;
 use self::image::Image;
 use self::rewrite::{Patches, Rewriter};
 use self::sites::Finder;
@@ -37,18 +38,15 @@ fn plan(has_compiled_points: bool) -> Plan {
     let functions = Functions::of(&image).ok_or("this program has no symbols; build it without `strip`")?;
     let mut rewriter =
         Rewriter::near(&image).ok_or("there is no free memory near the code of this program")?;
-    for (code, treatment) in functions.special() {
-        match treatment {
-            Treatment::Allocator => rewriter.mute(&image, code),
-            Treatment::HandOver => rewriter.set_second_argument(&image, code),
-        }
-    }
-    if !has_compiled_points {
-        let finder = Finder::new(&image, &functions);
-        for function in functions.all().filter(|it| finder.may_have_sites(it) && functions.gets_points(it)) {
-            if let Some(body) = finder.decode(function) {
-                rewriter.add_points(&body);
-            }
+    let finder = Finder::new(&image, &functions);
+    for function in functions.all() {
+        let gets_points =
+            !has_compiled_points && finder.may_have_sites(function) && functions.gets_points(function);
+        let treatment = functions.treatment(function);
+        if (gets_points || treatment.is_some())
+            && let Some(body) = finder.decode(function, gets_points)
+        {
+            rewriter.rewrite(&body, treatment);
         }
     }
     rewriter.finish().ok_or("this host does not let a program create code")

@@ -8,6 +8,8 @@ use std::ops::Range;
 
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
 
+use super::folded;
+use super::functions::Treatment;
 use super::image::Image;
 use super::routines::{self, RED_ZONE};
 use super::sites::{Body, Site};
@@ -113,19 +115,24 @@ impl Rewriter {
         Some(self.patches)
     }
 
-    /// Gives points to the sites of a function. It leaves out the rare site that has no window.
-    pub(super) fn add_points(&mut self, body: &Body<'_>) {
+    /// Treats the start of a function, and gives points to its sites. It leaves out the rare site that has no window.
+    pub(super) fn rewrite(&mut self, body: &Body<'_>, treatment: Option<Treatment>) {
         if !self.done.insert(body.instructions[0].ip() as usize) {
             return;
         }
         // The first instruction that is not in a window yet.
         let mut free = 0;
+        if let Some((treatment, window)) = treatment.zip(first_window(body)) {
+            free = window.end;
+            let first = self.instructions_for(treatment);
+            self.divert(body, window, &first);
+        }
         for &(index, site) in &body.sites {
             let instruction = &body.instructions[index];
             let mut patch = Patch::at(instruction.ip() as usize);
             match site {
                 _ if index < free => continue,
-                Site::Operation => {
+                Site::Operation | Site::Folded => {
                     if let Some(window) = window(body, index, free) {
                         free = window.end;
                         self.divert(body, window, &[]);
@@ -157,35 +164,19 @@ impl Rewriter {
         })
     }
 
-    /// Keeps the points from counting while a function runs.
-    pub(super) fn mute(&mut self, image: &Image, function: &Range<usize>) {
+    /// Returns the instructions with which the next stub must begin.
+    fn instructions_for(&self, treatment: Treatment) -> Vec<u8> {
         let mut first = Patch::at(self.stubs.end());
-        first.add_relative(&LEA_R11, first.address + LEA_R11.len() + 4 + JUMP_SIZE);
-        first.add_relative(&JUMP, routines::call_without_points as *const () as usize);
-        self.divert_start(image, function, &first.bytes);
-    }
-
-    /// Makes the second argument of a function `true`.
-    pub(super) fn set_second_argument(&mut self, image: &Image, function: &Range<usize>) {
-        // `mov esi, 1`
-        self.divert_start(image, function, &[0xbe, 1, 0, 0, 0]);
-    }
-
-    fn divert_start(&mut self, image: &Image, function: &Range<usize>, first: &[u8]) {
-        let Some(body) = Body::decode(image.code(function), function.start, &image.addresses_of(".rodata"))
-        else {
-            return;
-        };
-        let is_long_enough = |last: &Instruction| last.next_ip() as usize >= function.start + JUMP_SIZE;
-        let Some(last) = body.instructions.iter().position(is_long_enough) else { return };
-        let is_safe = |index: usize| {
-            let instruction = &body.instructions[index];
-            (index == 0 || !body.is_target(index))
-                && (is_movable(&body, index) || index == last && is_long_call(instruction))
-        };
-        if (0..=last).all(is_safe) && self.done.insert(function.start) {
-            self.divert(&body, 0..last + 1, first);
+        match treatment {
+            // The routine calls the rest of the stub.
+            Treatment::Allocator => {
+                first.add_relative(&LEA_R11, first.address + LEA_R11.len() + 4 + JUMP_SIZE);
+                first.add_relative(&JUMP, routines::call_without_points as *const () as usize);
+            }
+            // `mov esi, 1`
+            Treatment::HandOver => first.bytes.extend([0xbe, 1, 0, 0, 0]),
         }
+        first.bytes
     }
 
     /// Replaces a window by a jump to a new stub, which begins with `first`.
@@ -198,29 +189,48 @@ impl Rewriter {
         self.stubs.bytes.extend_from_slice(first);
         for index in window {
             let instruction = &body.instructions[index];
-            let is_site = body.sites.binary_search_by_key(&index, |(index, _)| *index).is_ok();
-            if is_site {
-                self.add_point(instruction);
+            let site =
+                body.sites.binary_search_by_key(&index, |(index, _)| *index).ok().map(|at| body.sites[at].1);
+            if site.is_some() {
+                self.add_point(instruction, &[], &[]);
+            }
+            if site == Some(Site::Folded) {
+                self.add_point_after_load(instruction, body.bytes(instruction));
+            }
+            if instruction.mnemonic() == Mnemonic::Pause {
+                self.stubs.bytes.extend(routines::note_spinning());
             }
             self.add_moved(instruction, body.bytes(instruction));
-            if is_site {
-                self.add_point(instruction);
+            if site.is_some() {
+                self.add_point(instruction, &[], &[]);
             }
         }
         self.stubs.add_relative(&JUMP, end);
     }
 
-    fn add_point(&mut self, site: &Instruction) {
+    /// Adds a point between some instructions, which may use the four words at the stack pointer.
+    fn add_point(&mut self, site: &Instruction, before: &[u8], after: &[u8]) {
         let stubs = &mut self.stubs;
         stubs.bytes.extend_from_slice(&LEA_RSP);
         stubs.bytes.extend_from_slice(&(-(RED_ZONE as i32)).to_le_bytes());
+        stubs.bytes.extend_from_slice(before);
         stubs.add_relative(&CALL, routines::pass_point as *const () as usize);
         // A backtrace looks up the byte before a return address.
         let to_site = distance(stubs.end(), site.ip() as usize + 1);
         stubs.bytes.extend_from_slice(&LONG_NOP);
         stubs.bytes.extend_from_slice(&to_site);
+        stubs.bytes.extend_from_slice(after);
         stubs.bytes.extend_from_slice(&LEA_RSP);
         stubs.bytes.extend_from_slice(&(RED_ZONE as i32).to_le_bytes());
+    }
+
+    /// Adds a point that has the effect of one between the load and the store of an instruction: it reads the operand
+    /// before, and writes that value back afterwards. So what other threads store in between is lost, as on a real CPU.
+    fn add_point_after_load(&mut self, instruction: &Instruction, bytes: &[u8]) {
+        let address = self.stubs.end() + LEA_RSP.len() + 4;
+        if let Some((before, after)) = folded::load_and_restore(instruction, bytes, address) {
+            self.add_point(instruction, &before, &after);
+        }
     }
 
     /// Adds an instruction that does at its new address what this one does.
@@ -256,6 +266,17 @@ impl Rewriter {
     }
 }
 
+/// Returns the window at the start of a function. Only there may one end with a call, which gives a short function room.
+fn first_window(body: &Body<'_>) -> Option<Range<usize>> {
+    let all = &body.instructions;
+    let last = all.iter().position(|last| last.next_ip() - all[0].ip() >= JUMP_SIZE as u64)?;
+    let is_safe = |index: usize| {
+        (index == 0 || !body.is_target(index))
+            && (is_movable(body, index) || index == last && is_long_call(&all[index]))
+    };
+    (0..=last).all(is_safe).then_some(0..last + 1)
+}
+
 /// Returns the shortest window around a site that begins no earlier than `free`. It prefers later instructions.
 fn window(body: &Body<'_>, site: usize, free: usize) -> Option<Range<usize>> {
     let all = &body.instructions;
@@ -286,7 +307,10 @@ fn is_movable(body: &Body<'_>, index: usize) -> bool {
         (_, OpKind::NearBranch64) => {
             matches!(body.bytes(instruction), [0x70..=0x7f | 0xeb | 0xe9, ..] | [0x0f, 0x80..=0x8f, ..])
         }
-        _ => !body.sites.iter().any(|(other, site)| *other == index && *site != Site::Operation),
+        _ => !body
+            .sites
+            .iter()
+            .any(|(other, site)| *other == index && matches!(site, Site::Call(_) | Site::Address(_))),
     }
 }
 
@@ -315,7 +339,7 @@ mod tests {
         let locked = body.instructions.iter().enumerate().filter(|(_, it)| it.has_lock_prefix());
         body.sites = locked.map(|(index, _)| (index, Site::Operation)).collect();
         let mut rewriter = Rewriter::at(start() + 0x1000);
-        rewriter.add_points(&body);
+        rewriter.rewrite(&body, None);
         let Rewriter { stubs, patches, .. } = rewriter;
         let decoder = Decoder::with_ip(64, &stubs.bytes, stubs.address as u64, DecoderOptions::NONE);
         let moved = decoder.into_iter().filter(|it| patches.origin_of(it.ip() as usize).is_some());

@@ -1,13 +1,16 @@
 //! The routines that stubs call. They keep all registers and flags, since a point may lie between any two instructions.
 
 use std::arch::{asm, naked_asm};
+use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::LocalKey;
 
 use crate::guard::role::ROLE;
-use crate::linux::interpose::points::{LEFT, on_last_point};
+use crate::linux::interpose::allocator_locks::LEFT_IN_ALLOCATOR;
+use crate::linux::interpose::points::{LEFT, MAY_SPIN, on_last_point};
 
-/// The bytes below the stack pointer that a function may use.
-pub(super) const RED_ZONE: usize = 128;
+/// The 128 bytes below the stack pointer that a function may use, and below them four words for a stub.
+pub(super) const RED_ZONE: usize = 128 + 32;
 
 /// The parts of the CPU's state that `xsave` keeps: x87, SSE, AVX and AVX-512. They need 2,696 bytes.
 const VECTOR_STATE: u32 = 0xe7;
@@ -17,14 +20,23 @@ const VECTOR_STATE_SIZE: usize = 3072;
 static ROLE_OFFSET: AtomicUsize = AtomicUsize::new(0);
 static LEFT_OFFSET: AtomicUsize = AtomicUsize::new(0);
 
-/// Must be called before any routine runs. Returns `None` if they cannot run on this CPU.
-pub(super) fn prepare() -> Option<()> {
+fn offset_of<T>(variable: &'static LocalKey<Cell<T>>) -> usize {
     let thread_pointer: usize;
     // SAFETY: by the ABI, the first word at the thread pointer is its own address.
     unsafe { asm!("mov {}, fs:[0]", out(reg) thread_pointer, options(nostack, readonly, preserves_flags)) };
-    ROLE_OFFSET.store(ROLE.with(|it| it.as_ptr().addr()).wrapping_sub(thread_pointer), Ordering::Relaxed);
-    LEFT_OFFSET.store(LEFT.with(|it| it.as_ptr().addr()).wrapping_sub(thread_pointer), Ordering::Relaxed);
+    variable.with(|cell| cell.as_ptr().addr()).wrapping_sub(thread_pointer)
+}
+
+/// Must be called before any routine runs. Returns `None` if they cannot run on this CPU.
+pub(super) fn prepare() -> Option<()> {
+    ROLE_OFFSET.store(offset_of(&ROLE), Ordering::Relaxed);
+    LEFT_OFFSET.store(offset_of(&LEFT), Ordering::Relaxed);
     is_x86_feature_detected!("xsave").then_some(())
+}
+
+/// Returns the instruction that sets [`MAY_SPIN`]: `mov byte ptr fs:[offset], 1`.
+pub(super) fn note_spinning() -> Vec<u8> {
+    [&[0x64, 0xc6, 0x04, 0x25][..], &(offset_of(&MAY_SPIN) as u32).to_le_bytes(), &[1]].concat()
 }
 
 /// Counts a point, unless the simulator is running, whose role begins with a zero byte.
@@ -137,7 +149,8 @@ pub(super) unsafe extern "C" fn call_without_points() {
          mov rax, [rip + {left}]
          push qword ptr fs:[rax]
          .cfi_adjust_cfa_offset 8
-         mov qword ptr fs:[rax], -1
+         mov r10, [rip + {granted}]
+         mov fs:[rax], r10
          call r11
          mov rcx, [rip + {left}]
          pop qword ptr fs:[rcx]
@@ -145,5 +158,6 @@ pub(super) unsafe extern "C" fn call_without_points() {
          ret
          .cfi_endproc",
         left = sym LEFT_OFFSET,
+        granted = sym LEFT_IN_ALLOCATOR,
     );
 }

@@ -13,7 +13,9 @@ use super::line_table;
 pub(super) enum Site {
     /// It is an atomic operation, or the hint that a thread spins.
     Operation,
-    /// It calls the function at this address, which is one.
+    /// It reads and writes memory without a `lock`, because the optimiser has folded an atomic load and a store into it.
+    Folded,
+    /// It calls the function at this address, which is an atomic operation.
     Call(usize),
     /// It loads the address of such a function, to call it.
     Address(usize),
@@ -163,37 +165,43 @@ impl<'a> Finder<'a> {
         self.site_of(&instruction, false).is_some()
     }
 
-    /// Returns a function with its sites, if it has any.
-    pub(super) fn decode(&self, function: &Function) -> Option<Body<'a>> {
+    /// Decodes a function, and finds its sites if it is to have any.
+    pub(super) fn decode(&self, function: &Function, has_sites: bool) -> Option<Body<'a>> {
         let body = Body::decode(self.image.code(&function.code), function.code.start, &self.constants)?;
         let has_inlined = self.has_inlined(&function.code);
         let site = |(index, instruction)| Some((index, self.site_of(instruction, has_inlined)?));
-        let sites = Vec::from_iter(body.instructions.iter().enumerate().filter_map(site));
-        (!sites.is_empty()).then_some(Body { sites, ..body })
+        let searched = if has_sites { &body.instructions[..] } else { &[] };
+        Some(Body { sites: searched.iter().enumerate().filter_map(site).collect(), ..body })
     }
 
     fn site_of(&self, instruction: &Instruction, has_inlined: bool) -> Option<Site> {
+        use Mnemonic::{Add, And, Call, Dec, Inc, Mov, Movzx, Neg, Not, Or, Pause, Sub, Xchg, Xor};
         let operation_in_got = || self.operation_in(relative_address(instruction)?);
         let uses_memory = || [instruction.op0_kind(), instruction.op1_kind()].contains(&OpKind::Memory);
-        // The stack is shared rarely, and only the GOT is read from a fixed place by `core::sync::atomic`.
-        let may_be_shared = || {
-            instruction.memory_base() != Register::RSP
+        let is_inlined = || {
+            has_inlined
+                && uses_memory()
                 && !relative_address(instruction).is_some_and(|address| self.got.contains(&address))
+                && self.has_inlined(&(instruction.ip() as usize..instruction.next_ip() as usize))
         };
         match instruction.mnemonic() {
-            Mnemonic::Call if instruction.op0_kind() == OpKind::NearBranch64 => {
+            _ if instruction.has_lock_prefix() => Some(Site::Operation),
+            Call if instruction.op0_kind() == OpKind::NearBranch64 => {
                 let callee = instruction.near_branch64() as usize;
                 self.functions.is_operation(callee).then_some(Site::Call(callee))
             }
-            Mnemonic::Call => operation_in_got().map(Site::Call),
-            Mnemonic::Mov | Mnemonic::Movzx => operation_in_got().map(Site::Address).or_else(|| {
-                let code = instruction.ip() as usize..instruction.next_ip() as usize;
-                (has_inlined && uses_memory() && may_be_shared() && self.has_inlined(&code))
-                    .then_some(Site::Operation)
-            }),
-            Mnemonic::Xchg => uses_memory().then_some(Site::Operation),
-            Mnemonic::Pause => Some(Site::Operation),
-            _ => instruction.has_lock_prefix().then_some(Site::Operation),
+            Call => operation_in_got().map(Site::Call),
+            Mov | Movzx => {
+                operation_in_got().map(Site::Address).or_else(|| is_inlined().then_some(Site::Operation))
+            }
+            Add | And | Dec | Inc | Neg | Not | Or | Sub | Xor
+                if instruction.op0_kind() == OpKind::Memory =>
+            {
+                is_inlined().then_some(Site::Folded)
+            }
+            Xchg => uses_memory().then_some(Site::Operation),
+            Pause => Some(Site::Operation),
+            _ => None,
         }
     }
 }
