@@ -12,7 +12,7 @@ use super::folded;
 use super::functions::Treatment;
 use super::image::Image;
 use super::routines::{self, RED_ZONE};
-use super::sites::{Body, Site};
+use super::sites::{Body, Site, TRAP};
 use crate::linux::syscall::page_size;
 
 const JUMP_SIZE: usize = 5;
@@ -21,7 +21,6 @@ const CALL: [u8; 1] = [0xe8];
 const LEA_R11: [u8; 3] = [0x4c, 0x8d, 0x1d];
 const LEA_RSP: [u8; 4] = [0x48, 0x8d, 0xa4, 0x24];
 const LONG_NOP: [u8; 3] = [0x0f, 0x1f, 0x80];
-const TRAP: u8 = 0xcc;
 
 /// The address space for stubs, of which a program needs about a fiftieth of its own code.
 const STUBS_SIZE: usize = 16 << 20;
@@ -184,7 +183,7 @@ impl Rewriter {
         let end = body.instructions[window.end - 1].next_ip() as usize;
         let mut patch = Patch::at(body.instructions[window.start].ip() as usize);
         patch.add_relative(&JUMP, self.stubs.end());
-        patch.bytes.resize(end - patch.address, TRAP);
+        patch.bytes.resize(JUMP_SIZE.max(end - patch.address), TRAP);
         self.patches.jumps.push(patch);
         self.stubs.bytes.extend_from_slice(first);
         for index in window {
@@ -283,7 +282,12 @@ fn window(body: &Body<'_>, site: usize, free: usize) -> Option<Range<usize>> {
     // A landing pad for panics is no target that the code shows, but it never follows an instruction that continues.
     let is_joined = |second: usize| continues(&all[second - 1]) && !body.is_target(second);
     let mut window = site..site + 1;
-    while all[window.end - 1].next_ip() - all[window.start].ip() < JUMP_SIZE as u64 {
+    // A function may be as short as `mov rax, [rdi]; ret`.
+    let room = |window: &Range<usize>| {
+        let padding = if window.end == all.len() { body.padding } else { 0 };
+        (all[window.end - 1].next_ip() - all[window.start].ip()) as usize + padding
+    };
+    while room(&window) < JUMP_SIZE {
         if window.end < all.len() && is_joined(window.end) && is_movable(body, window.end) {
             window.end += 1;
         } else if window.start > free && is_joined(window.start) && is_movable(body, window.start - 1) {

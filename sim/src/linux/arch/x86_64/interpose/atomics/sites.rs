@@ -27,6 +27,8 @@ pub(super) struct Body<'a> {
     pub(super) instructions: Vec<Instruction>,
     /// The sites, by the indices of their instructions in ascending order.
     pub(super) sites: Vec<(usize, Site)>,
+    /// The number of unused bytes after it.
+    pub(super) padding: usize,
     /// The addresses to which it may jump, in ascending order. `None` if that may be any.
     targets: Option<Vec<usize>>,
 }
@@ -52,7 +54,13 @@ impl<'a> Body<'a> {
             targets.extend(tables.flat_map(|table| entries(table, start..start + code.len(), constants)));
         }
         targets.sort_unstable();
-        Some(Body { code, instructions, sites: Vec::new(), targets: are_known.then_some(targets) })
+        Some(Body {
+            code,
+            instructions,
+            sites: Vec::new(),
+            padding: 0,
+            targets: are_known.then_some(targets),
+        })
     }
 
     /// Returns whether an instruction may be reached other than from the one before it.
@@ -171,7 +179,9 @@ impl<'a> Finder<'a> {
         let has_inlined = self.has_inlined(&function.code);
         let site = |(index, instruction)| Some((index, self.site_of(instruction, has_inlined)?));
         let searched = if has_sites { &body.instructions[..] } else { &[] };
-        Some(Body { sites: searched.iter().enumerate().filter_map(site).collect(), ..body })
+        let gap = function.code.end..function.code.end.next_multiple_of(16).min(self.image.text.end);
+        let padding = self.image.code(&gap).iter().take_while(|byte| **byte == TRAP).count();
+        Some(Body { sites: searched.iter().enumerate().filter_map(site).collect(), padding, ..body })
     }
 
     fn site_of(&self, instruction: &Instruction, has_inlined: bool) -> Option<Site> {
@@ -206,6 +216,7 @@ impl<'a> Finder<'a> {
     }
 }
 
+pub(super) const TRAP: u8 = 0xcc;
 const CALL: u8 = 0xe8;
 const CALL_INDIRECTLY: u8 = 0xff;
 const LOAD: u8 = 0x8b;
