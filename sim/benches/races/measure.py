@@ -57,7 +57,7 @@ def main() -> None:
         print("| --- | ---: | ---: | ---: | ---: |")
         for race in RACES:
             fuzz = ["stormglass", "fuzz", f"linked/racy/{race}", "--from", "0", "--seeds", str(options.seeds), "-j1"]
-            commands = [[tests["linked"], *fuzz], [tests["shuttle"], "--exact", race, "--nocapture"]]
+            commands = [[tests["linked"], *fuzz], [tests["shuttle"], "--exact", f"racy::{race}", "--nocapture"]]
             print(f"| {race} | {' | '.join(measure(command, options.seeds) for command in commands)} |", flush=True)
 
 

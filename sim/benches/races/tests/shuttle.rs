@@ -21,7 +21,9 @@ fn count_failures<F: Future<Output = ()> + 'static>(race: fn(bool) -> F) {
 
 macro_rules! tests {
     ($($name:ident)*) => {
-        $(#[test] fn $name() { count_failures(races::$name) })*
+        mod racy {
+            $(#[test] fn $name() { crate::count_failures(crate::races::$name) })*
+        }
     };
 }
 
