@@ -27,7 +27,7 @@ pub(crate) struct UsedRuntimes {
 }
 
 pub(crate) struct Workers {
-    /// The value of `TOKIO_WORKER_THREADS` in a process that does not set the variable itself.
+    /// The number of CPUs of a linked process, from which tokio takes its number of workers.
     pub(crate) count: Option<usize>,
     /// Whether the seed has drawn that number.
     is_drawn: bool,
@@ -44,6 +44,11 @@ impl Workers {
         missing_points: None,
     };
 
+    /// Returns the number that the test has set. It overrides the environment variable that a process inherits.
+    pub(crate) fn fixed(&self) -> Option<usize> {
+        self.count.filter(|_| !self.is_drawn)
+    }
+
     /// Records whether the tasks of a node's multi-thread runtime can overlap, if it has one.
     pub(crate) fn note_runtime(&mut self, node: NodeId, is_parallel: Option<bool>) {
         match is_parallel {
@@ -56,17 +61,16 @@ impl Workers {
 }
 
 impl WorldState {
-    /// Returns the number of workers for a new process, or `None` if the environment of the test sets it. Unless the test has
-    /// fixed it, the first call draws it. One worker is the calm value.
-    pub(crate) fn workers_of_process(&mut self) -> Option<usize> {
+    /// Draws the number of workers before the first process, unless the test or its environment has fixed it. One worker is
+    /// the calm value.
+    pub(crate) fn draw_workers(&mut self) {
         if self.workers.count.is_none() && workers_in_environment().is_none() {
-            let stream =
-                self.chance.open(name_hash(Overrides::WORKERS), || StreamName::Named(Overrides::WORKERS));
+            let name = Overrides::WORKERS;
+            let stream = self.chance.open(name_hash(name), || StreamName::Named(name));
             let draw = |bits| COUNTS[scale(bits, COUNTS.len() as u64) as usize];
-            self.workers.count =
-                Some(self.chance.decide(stream, DecisionKind::Below, 1, draw).clamp(1, 64) as usize);
+            let count = self.chance.decide(stream, DecisionKind::Below, 1, draw);
+            self.workers.count = Some(count.clamp(1, 64) as usize);
             self.workers.is_drawn = true;
         }
-        self.workers.count
     }
 }

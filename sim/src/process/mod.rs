@@ -281,7 +281,8 @@ impl World {
             std::panic::panic_any(NEEDS_FORK);
         }
         guard::trial::abandon();
-        if let Some(count) = guard::unguarded(|| with_world(WorldState::workers_of_process)) {
+        guard::unguarded(|| with_world(WorldState::draw_workers));
+        if let Some(count) = with_world(|world| world.workers.fixed()) {
             options.set_default(workers::VARIABLE, count.to_string());
         }
         let command_line = options.command_line(name);

@@ -46,16 +46,18 @@ fn a_race_is_found_repeats_with_a_trace_and_needs_its_switches() {
     let seed = (0..20).find(fails).expect("a seed that loses an update");
     let traced = lost_update_with(seed, Config { trace: true, ..Config::default() });
     assert!(traced.starts_with(&lost_update_with(seed, Config::default())));
-    let preempted = traced.lines().find(|line| line.contains("is preempted")).unwrap();
+    assert!(!traced.contains("is preempted"), "only a shrunk run pays for the places");
+    let mut shrunk = Config { trace: true, ..Config::default() };
+    shrunk.overrides.set("switches/node/2", 3, 1000);
+    let traced = lost_update_with(seed, shrunk);
+    let preempted = Vec::from_iter(traced.lines().filter(|line| line.contains("is preempted")));
     // Without debug information the place is the function.
-    assert!(
-        preempted.contains("preemption.rs:") || preempted.contains("preemption::lost_update"),
-        "{preempted}"
-    );
+    let is_own = |line: &&str| line.contains("preemption.rs:") || line.contains("preemption::lost_update");
+    assert!(preempted.iter().any(is_own), "{preempted:#?}");
     assert!(traced.contains(r#""what":"continues""#));
 
     let mut calm = Config::default();
-    (1..=2).for_each(|thread| calm.overrides.calm(format!("switches/node/{thread}")));
+    calm.overrides.calm("switches");
     assert!(lost_update_with(seed, calm).starts_with("holds"));
     assert!(
         lost_update_with(seed, Config { schedule: Schedule::Fifo, ..Config::default() }).starts_with("holds")

@@ -110,7 +110,8 @@ pub(super) fn on_new_thread(creator: &Thread, new: &Thread) {
     new.points.are_on.set(true);
     let (running, node) = (&creator.running, creator.running.process.node);
     let is_linked = with_world(|world| world.nodes[node.index()].observed.is_linked);
-    let is_wanted = is_linked && workers::workers_in_environment().is_none_or(|count| count > 1);
+    let count = workers::workers_in_environment().or(with_world(|world| world.workers.count));
+    let is_wanted = is_linked && count.is_none_or(|count| count > 1);
     if (is_wanted || points::are_compiled_in()) && !running.is_parallel.replace(true) {
         running.logs.stop_sampling();
         // The creator was granted points for a thread that is alone.
