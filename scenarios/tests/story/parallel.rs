@@ -166,7 +166,7 @@ fn a_failure_that_needs_a_stall_names_the_line_that_rules_it_out() {
 
 #[test]
 fn a_thread_that_never_blocks_is_stopped_at_the_timeout() {
-    fuzz("loops_without_points", &["--fail-fast"]).has(2, &["HANG", "1 s"]);
+    fuzz("loops_without_points", &["--fail-fast"]).has(2, &["1s without waiting"]);
 }
 
 #[test]

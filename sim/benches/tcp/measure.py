@@ -23,9 +23,11 @@ class Row(NamedTuple):
 
 ROWS = [
     Row("HTTP/2", "madsim", "madsim_http2"),
-    Row("HTTP/2", "linked processes", "linked_http2"),
+    Row("HTTP/2", "linked processes, 1 to 4 workers (default)", "linked_http2"),
+    Row("HTTP/2", "linked processes, 1 worker", "linked_http2", "one_worker"),
     Row("TCP", "madsim", "madsim"),
-    Row("TCP", "linked processes", "linked"),
+    Row("TCP", "linked processes, 1 to 4 workers (default)", "linked"),
+    Row("TCP", "linked processes, 1 worker", "linked", "one_worker"),
     Row("TCP", "native nodes", "native"),
     Row("TCP", "native nodes, with `native = true`", "native", "declared"),
     Row("TCP", "turmoil", "turmoil"),

@@ -57,11 +57,7 @@ fn a_panic_is_a_finding_unless_it_is_caught_and_supervised() {
 #[test]
 fn a_process_that_never_waits_is_named() {
     let result = run_within(SECOND, 1, |world| async move {
-        world.process("spins", || {
-            loop {
-                std::hint::spin_loop();
-            }
-        });
+        world.process("spins", || while std::hint::black_box(true) {});
         time::sleep(SECOND).await;
     });
     let message = result.unwrap_err();

@@ -11,6 +11,7 @@ mod step;
 mod tokio_versions;
 
 use std::env;
+use std::path::PathBuf;
 
 use scope::Scope;
 pub(crate) use step::Step;
@@ -172,10 +173,7 @@ impl Ci {
             skipped.push("the ledger of costs, since it was recorded on x86-64 Linux".to_owned());
             return Ok(());
         }
-        // With a test among the targets, the dependencies have the features with which they were already built.
-        self.build("build --workspace --profile test --bin stormglass-search --test world".to_owned())
-            .run()?;
-        ledger::check(&target_directory().join("debug/stormglass-search"))
+        ledger::check(&build_for_ledger()?)
     }
 
     fn test_core(&self, packages: String, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
@@ -238,13 +236,22 @@ impl Ci {
     /// A whole run builds everything once, which is quickest without debug information and incremental state. With
     /// `--since`, the builds of everyday work are reused.
     fn build_of(&self, step: Step) -> Step {
-        if self.since.is_some() {
-            return step;
-        }
-        step.with("CARGO_INCREMENTAL", "0")
-            .with("CARGO_PROFILE_DEV_DEBUG", "0")
-            .with("CARGO_PROFILE_DEV_CODEGEN_UNITS", "1")
+        if self.since.is_some() { step } else { for_whole_run(step) }
     }
+}
+
+fn for_whole_run(step: Step) -> Step {
+    step.with("CARGO_INCREMENTAL", "0")
+        .with("CARGO_PROFILE_DEV_DEBUG", "0")
+        .with("CARGO_PROFILE_DEV_CODEGEN_UNITS", "1")
+}
+
+/// Builds the program whose costs the ledger records. Another profile would give linked processes other preemption points.
+pub(crate) fn build_for_ledger() -> Result<PathBuf, String> {
+    // With a test among the targets, the dependencies have the features with which they were already built.
+    for_whole_run(Step::new("build --workspace --profile test --bin stormglass-search --test world"))
+        .run()?;
+    Ok(target_directory().join("debug/stormglass-search"))
 }
 
 /// Property tests get a fixed seed, so that they cannot fail at random. There are four threads because tests with real

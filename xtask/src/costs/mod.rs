@@ -27,7 +27,7 @@ pub(crate) struct Costs {
     /// Instead, rewrite xtask/ledger.tsv, which records what fixed seeds of cluster tests cost
     #[arg(long, conflicts_with_all = ["system", "seeds", "reset"])]
     ledger: bool,
-    /// The built command `stormglass`, or `stormglass-search` for --ledger; without it, it is built with the profile `work`
+    /// The built command `stormglass`, or `stormglass-search` for --ledger; without it, it is built with the profile `work`, or for --ledger as in CI
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }
@@ -40,7 +40,7 @@ type Rows = BTreeMap<String, BTreeMap<String, Vec<u64>>>;
 impl Costs {
     pub(crate) fn run(&self) -> Result<(), String> {
         if self.ledger {
-            return ledger::rewrite(&self.program.clone().map_or_else(program::search, Ok)?);
+            return ledger::rewrite(&self.program.clone().map_or_else(crate::ci::build_for_ledger, Ok)?);
         }
         let folder = crate::bench::target_directory().join("costs.program");
         let (program, _) = program::copy(self.program.as_deref(), &folder)?;

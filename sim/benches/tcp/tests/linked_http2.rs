@@ -12,6 +12,15 @@ use tokio::time::{sleep, timeout};
 
 #[stormglass::story(from = 0)]
 async fn passes(stage: Stage) {
+    story(stage).await;
+}
+
+#[stormglass::story(from = 0, workers = 1)]
+async fn one_worker(stage: Stage) {
+    story(stage).await;
+}
+
+async fn story(stage: Stage) {
     let world = stage.world();
     let servers = [1, 2, 3].map(|id| world.process(&format!("n{id}"), move || serve(id)));
     for key in 1..=3 {

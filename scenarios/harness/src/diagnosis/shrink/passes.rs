@@ -66,6 +66,7 @@ const THOROUGH: &[ShrinkPass] = &[
     calm_everything,
     |shrinker| shrinker.note_minimal(Minimality::Everything),
     use_reserve,
+    |shrinker| shrinker.try_single_preemptions(),
     |shrinker| shrinker.shorten_stalls(),
 ];
 

@@ -1,7 +1,8 @@
-//! The passes of the shrinker for the preemptions of linked processes: none at all, and none that lets time pass.
+//! The passes of the shrinker for the preemptions of linked processes: none at all, a single one, and none that lets time pass.
 
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_sim::chance::{Decision, Overrides};
 
 use super::part::is_preemption;
@@ -9,6 +10,9 @@ use super::search::{PassResult, Shrinker};
 
 /// With more preemptions, shortening one changes so much of the run that a pass would show nothing.
 const FEW_PREEMPTIONS: usize = 16;
+
+/// The most places at which a single preemption is tried.
+const SINGLE_PREEMPTIONS: usize = 200;
 
 impl Shrinker<'_> {
     /// Returns whether the run has executables, since only they draw a speed.
@@ -26,6 +30,30 @@ impl Shrinker<'_> {
             return Ok(());
         }
         self.try_similar_storms(with_one_worker)
+    }
+
+    /// Looks for a run with a single preemption, at any of the current run's decisions. Several may only seem necessary,
+    /// because removing one hands a task to another thread, whose points are counted differently.
+    pub(super) fn try_single_preemptions(&mut self) -> PassResult {
+        if self.has_executables()
+            || self.active_decisions(is_preemption).len() < 2
+            || !self.overrides.redraws.is_empty()
+        {
+            return Ok(());
+        }
+        let base = without_preemptions(self.overrides.clone());
+        let mut places =
+            Vec::from_iter(self.decisions.iter().filter(|it| is_preemption(it)).take(SINGLE_PREEMPTIONS));
+        // A race has its first chance early.
+        places.order_by_key(|place| place.index);
+        let with_one = |nth: usize| {
+            let mut overrides = base.clone();
+            overrides.set(places[nth].stream.clone(), places[nth].index, Overrides::SHORTEST_STALL);
+            overrides
+        };
+        let Some(found) = self.candidates.first_failing(places.len(), &with_one)? else { return Ok(()) };
+        self.overrides = with_one(found);
+        self.refresh()
     }
 
     /// Replaces each stall by one that only lets the other threads run, and notes the longest that the failure needs.
@@ -49,10 +77,15 @@ impl Shrinker<'_> {
     }
 }
 
-/// The number of workers is no decision if the story fixes it, so the preemptions are turned off as well.
-fn with_one_worker(mut overrides: Overrides) -> Overrides {
-    overrides.points.retain(|stream, _| stream != Overrides::WORKERS && !stream.starts_with("switches/"));
-    overrides.calm(Overrides::WORKERS);
+fn without_preemptions(mut overrides: Overrides) -> Overrides {
+    overrides.points.retain(|stream, _| !stream.starts_with("switches/"));
     overrides.calm(Overrides::SWITCHES);
     overrides
+}
+
+/// The number of workers is no decision if the story fixes it, so the preemptions are turned off as well.
+fn with_one_worker(mut overrides: Overrides) -> Overrides {
+    overrides.points.remove(Overrides::WORKERS);
+    overrides.calm(Overrides::WORKERS);
+    without_preemptions(overrides)
 }
