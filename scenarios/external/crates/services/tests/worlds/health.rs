@@ -48,9 +48,13 @@ pub(crate) async fn a_watcher_sees_the_last_state(world: World, forgets: bool) {
         let seen = seen.clone();
         async move {
             // The service is not known at first, and partitions may end a stream.
-            while watch(seen.clone()).await.is_err() {
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
+            let follow = async {
+                while watch(seen.clone()).await.is_err() {
+                    tokio::time::sleep(Duration::from_millis(100)).await;
+                }
+            };
+            // The stream itself never ends.
+            _ = tokio::time::timeout(Duration::from_secs(40), follow).await;
         }
     });
     time::sleep(Duration::from_millis(world.stream("test").below(2000))).await;

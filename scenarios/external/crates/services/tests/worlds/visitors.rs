@@ -16,7 +16,8 @@ pub(crate) async fn the_count_goes_on(world: World, main: fn() -> io::Result<()>
     world.process("visitor", move || {
         let seen = seen.clone();
         async move {
-            loop {
+            // This outlasts the restarts.
+            for _ in 0..400 {
                 // While the server is down, the connection is refused.
                 if let Ok(number) = visitors::enter("server:9000").await {
                     seen.lock().unwrap().push(number);
