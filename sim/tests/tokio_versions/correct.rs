@@ -154,7 +154,8 @@ fn an_invariant_takes_locks_and_sees_no_half_of_a_step() {
     });
 }
 
-/// The test runs on the thread of the world, and so cannot wait for these locks.
+/// If the test blocked on one of these locks, the whole world would stop. So the simulator must let the preempted
+/// holder continue until it has released the lock.
 #[test]
 fn the_test_gets_any_lock_that_a_stalled_thread_holds() {
     holds(async |world: World| {

@@ -164,7 +164,7 @@ pub(crate) struct WorkloadProgress {
     pub(crate) is_stalled: bool,
     /// The total time of such waits in this storm.
     pub(crate) stalled_for: Duration,
-    /// The time until which the random faults of links may keep any message from arriving in time.
+    /// The time until which links may lose or delay messages at random. The check `progress` starts counting only then.
     pub(crate) links_are_faulty_until: Duration,
 }
 

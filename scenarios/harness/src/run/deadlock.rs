@@ -1,4 +1,4 @@
-//! Identifies a deadlock by the lines at which it waits, and finds the deadlock of a process that the story does not wait for.
+//! Identifies a deadlock by the lines at which its tasks wait, and finds the deadlock of a process that the story does not wait for.
 //!
 //! Both need the lines of tokio's tasks, which are too costly to record in every run. So the first attempt only says that it
 //! lacks them, and `runner/attempts.rs` repeats it.
@@ -15,7 +15,7 @@ use crate::story::context::RunContext;
 /// What the end of a run shows about deadlocks.
 #[derive(Default)]
 pub(super) struct Deadlocks {
-    /// Whether the run has or may have one, and has not recorded where futures wait.
+    /// Whether the run must be repeated: it may have a deadlock, but has not recorded the lines at which its futures wait.
     pub(super) lacks_places: bool,
     /// The places of the deadlock that has ended the run.
     of_world: Option<String>,
@@ -59,7 +59,8 @@ impl Deadlocks {
     }
 }
 
-/// Returns the failure of a process at rest, unless it may be idle on purpose.
+/// Returns the deadlock of a process whose threads all wait without a timeout. Returns `None` if the process may only be
+/// idle, for example because it waits for a message from the test.
 fn failure_of_process(name: &str, rest: Rest, all: &[Waiting]) -> Option<Failure> {
     use WaitKind::{Join, Lock, Message, Other};
     let own: Vec<_> = all.iter().filter(|wait| wait.node == name && !wait.is_obstacle).cloned().collect();

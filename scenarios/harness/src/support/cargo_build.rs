@@ -1,5 +1,6 @@
-//! Finds the options with which cargo has built this program. A printed command must repeat them, because a story may
-//! exist only with a feature, and the preemption points of a seed depend on how the program was optimised.
+//! Finds the cargo options, such as `--features`, with which this program was built. Commands that we print, such as
+//! `replay`, must repeat them: a story may exist only with a feature, and
+//! the preemption points of a seed depend on how the program was optimised.
 //!
 //! Cargo tells a program neither its features nor its profile. They are in the *fingerprint*, the record from which
 //! cargo decides whether to build it again, so it does not matter whether cargo, nextest or the user has started it.

@@ -1,6 +1,6 @@
-//! What the file of this program says about its static variables: their names, and the values at its start.
+//! Reads the names, addresses and initial values of static variables from the executable file of this program.
 //!
-//! It is read before the first fork, so that a seed does not pay for it.
+//! The file is read before the first fork, so that a seed does not pay for it.
 
 use std::ffi::{CStr, c_int, c_void};
 use std::fs::File;

@@ -8,10 +8,11 @@ use stormglass_sim::chance::{Decision, Overrides};
 use super::part::is_preemption;
 use super::search::{PassResult, Shrinker};
 
-/// With more preemptions, shortening one changes so much of the run that a pass would show nothing.
+/// The maximum number of preemptions in a run whose stalls are shortened. With more, any change reorders so much that a
+/// passing candidate would not show that the stall was needed.
 const FEW_PREEMPTIONS: usize = 16;
 
-/// The most places at which a single preemption is tried.
+/// The maximum number of runs in the search for one preemption that causes the failure by itself.
 const SINGLE_PREEMPTIONS: usize = 200;
 
 impl Shrinker<'_> {
@@ -20,8 +21,8 @@ impl Shrinker<'_> {
         self.decisions.iter().any(|decision| decision.stream.starts_with("speed/"))
     }
 
-    /// Tries the run with one worker and without preemptions. Most failures need neither, and all later candidates
-    /// are then cheaper and have fewer decisions.
+    /// Tries the run with one worker and without preemptions. Most failures are not races and recur without them,
+    /// which makes all later candidates cheaper.
     pub(super) fn try_one_worker(&mut self) -> PassResult {
         if self.has_executables() || self.active_decisions(is_preemption).is_empty() {
             return Ok(());

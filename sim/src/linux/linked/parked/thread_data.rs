@@ -1,4 +1,5 @@
-//! Reads the thread-local data in which `parking_lot_core` 0.9 and 0.10 record what a thread waits for.
+//! Finds the lock for which a thread waits in `parking_lot`. Versions 0.9 and 0.10 of `parking_lot_core` keep its address
+//! in a private thread-local struct, which this module reads directly.
 
 use std::cell::Cell;
 use std::ffi::{c_int, c_void};

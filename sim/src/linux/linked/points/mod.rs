@@ -83,7 +83,9 @@ pub(super) fn renew() -> u64 {
     }
 }
 
-/// Lets preempted threads run on if the test or a native node seems to spin on a lock that one of them holds.
+/// Handles the points of the test and of native nodes, which are never preempted. If such code has passed [`SPINNING`]
+/// points without an event, it may be spinning on a lock that a preempted thread holds, so those threads continue out
+/// of turn. Returns the number of points until the next call.
 fn help_spinning_code() -> u64 {
     if is_world_free() {
         let events = Some(with_world(|world| world.events));

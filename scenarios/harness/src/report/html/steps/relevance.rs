@@ -49,7 +49,8 @@ pub(super) fn rescore(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     raise_last_read(run, steps);
 }
 
-/// Shows the message that a node read last before it failed. With a backlog, another one has woken the node.
+/// Raises the score of the message that a node read last before it failed, so that the report shows it. The chain of
+/// causes has only the message that woke the node, which is a different one if several were waiting.
 fn raise_last_read(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let Some(id) = run.trace.detail(run.failure.event).read else { return };
     let is_read = |message: &usize| run.trace.events[run.messages.all[*message].sent].id == id;
