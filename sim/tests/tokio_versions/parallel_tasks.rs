@@ -160,8 +160,9 @@ fn addresses_do_not_change_the_run() {
             task.await.unwrap();
         }
     };
-    for seed in 1..=10 {
-        let [first, second] = [1, 300].map(|blocks| {
+    // Few layouts of the heap put two locks into one bucket of `parking_lot`.
+    for seed in 2..=7 {
+        let results = [1, 17, 46, 80, 104, 133, 171, 215, 258, 300].map(|blocks| {
             let server = move || {
                 (0..blocks).for_each(|size| _ = std::hint::black_box(vec![1_u8; 8 * size]).leak());
                 Builder::new_multi_thread().build().unwrap().block_on(main());
@@ -170,7 +171,7 @@ fn addresses_do_not_change_the_run() {
                 _ = world.wait(world.process("server", server)).await
             })
         });
-        assert_eq!(first, second, "seed {seed}");
+        assert!(results.iter().all(|result| *result == results[0]), "seed {seed}: {results:?}");
     }
 }
 

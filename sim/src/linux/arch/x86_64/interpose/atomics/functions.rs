@@ -15,7 +15,7 @@ use crate::linux::fork::demangle;
 use crate::linux::fork::executable::search;
 
 /// The beginnings of the paths of functions without points.
-const EXEMPT: [&str; 14] = [
+const EXEMPT: [&str; 16] = [
     "stormglass_sim::engine::",
     "stormglass_sim::guard::",
     "stormglass_sim::linux::",
@@ -30,7 +30,11 @@ const EXEMPT: [&str; 14] = [
     "std::backtrace",
     "std::io::stdio::",
     "std::sys::pal::",
-    // These search a hash table of addresses. The fast paths of `parking_lot` implement the traits of `lock_api`.
+    // A fence orders nothing here, and the functions below call it.
+    "core::sync::atomic::fence",
+    // These lock and search a hash table of addresses. If a thread lost its turn there, collisions would decide who
+    // waits for it. The fast paths of these locks implement the traits of `lock_api`.
+    "dashmap::lock::",
     "parking_lot::",
     "parking_lot_core::",
 ];
@@ -60,7 +64,10 @@ const PRECOMPILED: [&str; 9] =
     ["std", "core", "alloc", "addr2line", "gimli", "hashbrown", "miniz_oxide", "object", "test"];
 
 /// The beginnings of the names of those functions of `core::sync::atomic` that are one atomic operation.
-const OPERATIONS: [&str; 6] = ["atomic_", "compare_", "fetch_", "load", "store", "swap"];
+///
+/// Those that take a closure count too. Points inside of them would also be passed when an [`EXEMPT`] function calls them.
+const OPERATIONS: [&str; 8] =
+    ["atomic_", "compare_", "fetch_", "load", "store", "swap", "try_update", "update"];
 
 const ALLOCATOR: [&str; 4] = ["__rust_alloc", "__rust_alloc_zeroed", "__rust_dealloc", "__rust_realloc"];
 
@@ -169,11 +176,9 @@ fn path_of(symbol: &str) -> Option<String> {
 fn is_operation(path: &str) -> bool {
     // The newer mangling ends with the generic arguments.
     let name = path.split("::<").next().and_then(|path| path.rsplit("::").next()).unwrap_or_default();
-    // `fetch_update` calls a closure, and is treated like any other caller of operations. So is the method of a
-    // program's own trait, whose path begins with the atomic type in the newer mangling.
+    // In the newer mangling, the method of a program's own trait has a path that begins with the atomic type too.
     path.starts_with("core::sync::atomic::")
         && !path.contains(" as ")
-        && name != "fetch_update"
         && OPERATIONS.iter().any(|start| name.starts_with(start))
 }
 
@@ -212,7 +217,8 @@ mod tests {
             ("_RNvMNtNtCs1_4core4sync6atomicNtB2_9AtomicU645store", true),
             ("_RNvXCs2_4shopNtNtNtCs1_4core4sync6atomic9AtomicU64NtB2_3Ext9store_sum", false),
             ("_ZN4core4sync6atomic9AtomicU643new17hddc4f0085dc81648E", false),
-            ("_ZN4core4sync6atomic9AtomicU6412fetch_update17hddc4f0085dc81648E", false),
+            ("_ZN4core4sync6atomic9AtomicU6412fetch_update17hddc4f0085dc81648E", true),
+            ("_ZN4core4sync6atomic8AtomicU810try_update17hddc4f0085dc81648E", true),
         ] {
             assert_eq!(is_operation(&path_of(symbol).unwrap()), expected, "{symbol}");
         }
