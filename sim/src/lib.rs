@@ -242,7 +242,7 @@ pub mod schedule {
 /// The trace of a run: what code under test can add to it. Events are written by the world itself.
 pub mod trace {
     pub use crate::engine::trace::output::Output;
-    pub use crate::engine::trace::{is_written, operation, state};
+    pub use crate::engine::trace::{is_written, next_message, operation, state};
 }
 
 /// Tasks, with the interface of `tokio::task`.

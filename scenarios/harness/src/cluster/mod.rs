@@ -17,6 +17,7 @@ pub(crate) mod engine;
 mod invariant;
 mod library;
 mod log_lines;
+mod machines;
 mod member;
 pub(crate) mod misfits;
 mod run;
@@ -40,6 +41,7 @@ use self::caller::{OnServer, UserFunctions, on_server};
 pub use self::embedded::Embedded;
 use self::engine::{DEADLINE, Pace, Strictness};
 pub use self::invariant::Invariant;
+pub use self::machines::{Input, Io, Machines, Request};
 pub use self::workload::built_in::Consistency;
 pub use self::workload::custom::Record;
 pub use self::workload::{Draw, Workload};
@@ -96,14 +98,15 @@ pub struct Remote;
 /// | --- | --- |
 /// | start servers that use tokio or std | [`processes`](Cluster::processes) |
 /// | test a library that has no server | [`embedded`](Cluster::embedded) |
+/// | test a protocol that has no I/O | [`machines`](Cluster::machines) |
 /// | perform the test with a [`Workload`], without or with connections | [`run`](Cluster::run), [`run_with`](Cluster::run_with) |
 /// | choose the faults | [`weather`](Cluster::weather) |
 /// | prepare the system, for example a table | [`setup`](Cluster::setup) |
 /// | set the number of clients, and how long they wait | [`clients`](Cluster::clients), [`timeout`](Cluster::timeout) |
 /// | add maintenance, or changes of members | [`action`](Cluster::action), [`membership`](Cluster::membership) |
 ///
-/// `run`, `setup`, `action`, `membership` and `converges` are listed twice below. After `embedded`, their functions get the
-/// handle of the library in place of a server's number.
+/// `run`, `setup`, `action`, `membership` and `converges` are listed several times below. After `embedded` or `machines`,
+/// their functions get the handle of the library or the machine in place of a server's number.
 ///
 /// Each call of [`nodes`](Cluster::nodes), [`processes`](Cluster::processes), [`executables`](Cluster::executables) or
 /// [`servers`](Cluster::servers) adds a *group* of servers that replicate the same data. All groups get faults, and the

@@ -86,8 +86,10 @@ impl PastEvents {
 
 /// Matches a name against a pattern in which `*` stands for any text.
 fn is_match(pattern: &str, name: &str) -> bool {
+    // This runs for every change of a disk, and building a pattern allocates. Most names differ in their endings.
+    let ending = pattern.rsplit('*').next().unwrap_or_default();
     // No name contains a NUL, so no other character is special.
-    wildmatch::WildMatchPattern::<'*', '\0'>::new(pattern).matches(name)
+    name.ends_with(ending) && wildmatch::WildMatchPattern::<'*', '\0'>::new(pattern).matches(name)
 }
 
 #[cfg(test)]

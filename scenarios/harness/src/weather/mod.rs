@@ -74,6 +74,8 @@ pub struct Weather {
     /// The duration that `minority_stays_down` has set.
     pub(crate) final_outage: Option<Duration>,
     pub(crate) leader_line: Option<&'static str>,
+    /// Whether the servers are known to handle the inputs that have piled up before they act on any.
+    pub(crate) has_batches: bool,
     pub(crate) spared_files: &'static [&'static str],
 }
 
@@ -104,6 +106,7 @@ impl Weather {
             may_outlast_clients: false,
             final_outage: None,
             leader_line: None,
+            has_batches: false,
             spared_files: SPARED_FILES,
         }
     }

@@ -6,6 +6,7 @@
 extern crate stormglass_harness as stormglass;
 
 mod files;
+mod machines;
 mod missing;
 mod tutorial;
 mod workers;

@@ -20,6 +20,8 @@ pub(super) struct Memory {
     pub(super) payload: Option<String>,
     /// The text extracted from the payload, unless the preview already shows the whole text.
     pub(super) readable: Option<String>,
+    /// The whole text of the value for which that message stands, in which a search looks instead of its bytes.
+    pub(super) stands_for: Option<String>,
 }
 
 /// Returns whether the running world writes a trace. If not, callers can skip formatting.
@@ -47,6 +49,20 @@ pub fn state(name: &'static str, value: String) {
     });
 }
 
+/// Describes the next message, whose bytes only refer to a value that stays in memory. It must be sent in this step.
+#[doc(hidden)]
+pub fn next_message(value: &dyn std::fmt::Debug) {
+    if is_written() {
+        let text = format!("{value:?}");
+        CONTEXT.with(|context| {
+            if let Some(trace) = &mut context.world.borrow_mut().trace {
+                trace.memory.payload = Some(payload::shortened(&text));
+                trace.memory.stands_for = Some(text);
+            }
+        });
+    }
+}
+
 /// Writes the call or the return of a client's operation. `stage` is `"call"` or `"return"`; `client` and
 /// `number` are the same for both.
 pub fn operation(client: u64, number: u64, stage: &str, text: &str) {
@@ -59,10 +75,10 @@ pub fn operation(client: u64, number: u64, stage: &str, text: &str) {
 }
 
 impl Trace {
-    /// Keeps the text of a payload for the send event, which must come next.
+    /// Keeps the text of a payload for the send event, which must come next, unless [`next_message`] has given one.
     #[cold]
     pub(crate) fn describe_next(&mut self, payload: &impl Serialize) {
-        self.memory.payload = Some(payload::describe(payload));
+        self.memory.payload.get_or_insert_with(|| payload::describe(payload));
     }
 
     /// Keeps the text of bytes for the send event, unless the value that they encode is described.

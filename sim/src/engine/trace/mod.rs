@@ -14,7 +14,7 @@ mod payload;
 mod readable;
 mod search;
 
-pub use annotate::{is_written, operation, state};
+pub use annotate::{is_written, next_message, operation, state};
 pub(crate) use line::Line;
 pub(crate) use readable::readable;
 pub(crate) use search::Search;

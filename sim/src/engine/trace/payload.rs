@@ -22,6 +22,12 @@ pub(super) fn describe(value: &dyn erased_serde::Serialize) -> String {
     text
 }
 
+/// Cuts off a text where it becomes too long.
+pub(super) fn shortened(text: &str) -> String {
+    let ending = if text.chars().nth(LONGEST).is_some() { "…" } else { "" };
+    format!("{text:.LONGEST$}{ending}")
+}
+
 /// A writer that fails once it has too many bytes.
 struct Cut(Vec<u8>);
 

@@ -59,9 +59,14 @@ impl Search {
 impl WorldState {
     /// Searches the message whose `send` is the last line of the trace.
     pub(crate) fn search_message(&mut self, index: u32) {
-        let Some(search) = self.trace.as_mut().and_then(|trace| trace.search.as_mut()) else { return };
+        let Some(trace) = &mut self.trace else { return };
+        let (text, Some(search)) = (trace.memory.stands_for.take(), &mut trace.search) else { return };
         let message = self.net.messages.get(index);
-        if search.is_in(message) {
+        let is_found = match text {
+            Some(text) => search.patterns.end_in(&[], text.as_bytes()).is_some(),
+            None => search.is_in(message),
+        };
+        if is_found {
             self.annotate("found", message.header.from, |line| _ = line.text("what", "message"));
         }
     }

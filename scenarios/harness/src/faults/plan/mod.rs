@@ -15,6 +15,7 @@ mod reconnection;
 pub(crate) mod repeat;
 mod rotation;
 mod strategy;
+mod takeovers;
 pub(crate) mod timeline;
 mod walk;
 

@@ -150,6 +150,7 @@ impl FaultControl {
             StormPlan::with_rare_faults(inputs)
         } else {
             StormPlan::for_dependencies(inputs, options.strategy, dependencies)
+                .or_else(|| (!options.strategy.is_chosen()).then(|| StormPlan::with_takeovers(inputs))?)
                 .unwrap_or_else(|| StormPlan::with_strategy(inputs, options.strategy))
         };
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
