@@ -101,6 +101,7 @@ fn every_snippet_of_a_guide_is_compiled() {
         "docs/examples/store/lib.rs",
         "docs/examples/store/lib_fixed.rs",
         "docs/examples/store/test.rs",
+        "scenarios/external/crates/protocols/tests/raft_rs.rs",
         "systems/counter/src/protocol.rs",
         "systems/counter/src/spec.rs",
         "systems/counter/src/bugs.rs",

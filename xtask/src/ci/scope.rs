@@ -36,6 +36,9 @@ impl Scope {
         for file in files {
             match workspace.owner(Path::new(file)) {
                 _ if file.starts_with("scenarios/external/crates/services/") => services = true,
+                _ if file.starts_with("scenarios/external/crates/protocols/") => {
+                    (guides, services) = (true, true)
+                }
                 // The tests of the commands use the examples and samples of `scenarios/`.
                 Some(package) if package.name == "stormglass" && !file.starts_with("scenarios/src/") => {
                     changed.insert("stormglass-frontends".to_owned());

@@ -134,7 +134,6 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
 /// Does the work that all forks share.
 fn prepare() {
     prepare_trials();
-    may_have_logger();
     crate::linux::interpose::points::find();
 }
 
@@ -145,6 +144,7 @@ fn prepare_trials() {
     crate::linux::interpose::trap::is_available();
     notes::given();
     executable::variables();
+    may_have_logger();
     // The first query of the CPU's features runs `cpuid`, which is slow in a virtual machine. Std keeps the answer.
     #[cfg(target_arch = "x86_64")]
     std::hint::black_box(std::arch::is_x86_feature_detected!("avx2"));

@@ -13,6 +13,9 @@ mod health;
 #[cfg(feature = "all")]
 mod members;
 mod notes;
+// The tutorial for protocols runs here, since CI builds this workspace anyway.
+#[path = "../../../protocols/tests/raft_rs.rs"]
+mod protocol;
 #[cfg(feature = "all")]
 mod redis;
 #[cfg(feature = "all")]
