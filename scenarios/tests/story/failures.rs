@@ -13,7 +13,7 @@ fn test(folder: &Path, variables: &[&str], name: &str) -> Ran {
 }
 
 /// Makes a kept finding look as if another build had saved it. These tests imitate an edit by an environment variable.
-fn as_if_edited(file: &Path) {
+pub(crate) fn as_if_edited(file: &Path) {
     let mut finding: serde_json::Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
     finding["stormglass"] = "0.2.1+0000000000000000".into();
     fs::write(file, finding.to_string()).unwrap();

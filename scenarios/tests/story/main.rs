@@ -17,6 +17,7 @@ mod deadlocks;
 mod endings;
 mod failing;
 mod failures;
+mod fixes;
 mod forks;
 mod last_read;
 mod load_errors;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use super::tally::known::is_same_story;
+use super::verify::SEARCH_TIME;
 use super::{
-    Attachments, Campaign, FixStatus, KnownFailures, Pool, Reproduction, SavedRun, TimeBudget,
-    measure_recorded, stored_rate, verify,
+    Attachments, Campaign, FixRecord, FixStatus, KnownFailures, Pool, SavedRun, measure_recorded,
+    stored_rate, verify_kept,
 };
 use crate::outcome::{Failure, Remark, names_story_file};
 use crate::run::Catalog;
@@ -15,15 +15,6 @@ use crate::run::inputs::{self, TrustedStories};
 use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::{CommandError, counted, print_wrapped_note};
-
-/// The time for checking that one saved finding is fixed, by making runs similar to it.
-const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
-
-/// Returns the time for the runs that decide whether a finding of a corpus is fixed. If its rate says how many must pass,
-/// too few leave the campaign undecided, so they get ten times as long as measuring that rate could take.
-pub(crate) fn search_time(baseline: &Reproduction) -> TimeBudget {
-    SEARCH_TIME.map(|time| if baseline.needed_tries().is_some() { 10 * time } else { time })
-}
 
 #[derive(Default)]
 pub(super) struct Corpus {
@@ -122,6 +113,7 @@ impl Corpus {
             let fails =
                 recurs || replay.failures.iter().any(|failure| is_unexpected(failure, finding, known));
             if fails {
+                FixRecord::withdraw_if_back(finding, path, &replay);
                 failing.insert(path);
                 let run = SavedRun::new(replay, finding.overrides.clone());
                 let SavedRun { summary, until_ns, .. } = finding.clone();
@@ -129,7 +121,7 @@ impl Corpus {
             }
             if !recurs && may_be_stale(finding) {
                 let status = try_similar_runs(finding, path, stories, pool)?;
-                let is_fixed = matches!(status, FixStatus::NotSeen { .. });
+                let is_fixed = status.is_fixed();
                 if self.is_verbose || !is_fixed {
                     print_wrapped_note(format!("{}: {status}", path.display()));
                 }
@@ -199,15 +191,18 @@ fn try_similar_runs(
     let is_only_upgraded = !finding.is_of_this_build()
         && finding.profile().is_loaded_from_file()
         && (programs.is_none() || programs.as_ref() == stories.hashes(&finding.story));
-    let mut measured = None;
-    if !finding.is_of_this_build() && !is_only_upgraded {
-        // The recorded story came with the finding, so it may run commands on the host only if the user has it too.
-        let trust = TrustedStories::of_finding(path, Path::new(&finding.story));
-        measured = inputs::with_trust(trust, || measure_recorded(path, || pool.another(), SEARCH_TIME))?;
-    }
-    let baseline = measured.unwrap_or_else(|| stored_rate(finding, path));
-    // `None` lets the baseline decide how many runs must pass, and `drop` discards the progress notes.
-    let status = verify(finding, &baseline, None, pool, search_time(&baseline), &drop)?;
+    let baseline = |pool: &Pool| {
+        let mut measured = None;
+        if !finding.is_of_this_build() && !is_only_upgraded {
+            // The recorded story came with the finding, so it may run commands on the host only if the user has it too.
+            let trust = TrustedStories::of_finding(path, Path::new(&finding.story));
+            measured = inputs::with_trust(trust, || measure_recorded(path, || pool.another(), SEARCH_TIME))?;
+        }
+        Ok(measured.unwrap_or_else(|| stored_rate(finding, path)))
+    };
+    let mut record = FixRecord::read(finding, path, stories).unless(is_only_upgraded);
+    // `drop` discards the progress notes.
+    let status = verify_kept(finding, &mut record, baseline, pool, &drop)?;
     Ok(if is_only_upgraded { status.into_unchanged() } else { status })
 }
 

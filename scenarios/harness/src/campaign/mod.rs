@@ -52,7 +52,7 @@ use admission::{AssignedRun, BudgetGate, StoryCost};
 pub(crate) use budget::BudgetClock;
 pub use budget::TimeBudget;
 use corpus::Corpus;
-pub(crate) use corpus::{continue_past_known, search_time, story_near, unused_streams};
+pub(crate) use corpus::{continue_past_known, story_near, unused_streams};
 pub use finding::manifest_of;
 pub(crate) use finding::{
     Attachments, SavedRun, file_name, free_path, ids_of, read_finding, replayable_manifest,
@@ -76,7 +76,8 @@ use state::CampaignState;
 pub(crate) use tally::{FailureReport, Rejection, StoryTally};
 pub(crate) use timer::{TimeSpent, Timer};
 pub(crate) use verify::{
-    FixStatus, OnExt4, SimilarRuns, has_same_simulator, measure, measure_recorded, stored_rate, verify,
+    FixRecord, FixStatus, OnExt4, SimilarRuns, has_same_simulator, measure, measure_rare_finding,
+    measure_recorded, stored_rate, verify, verify_kept,
 };
 pub(crate) use worker::serve;
 

@@ -27,6 +27,13 @@ pub(crate) struct Reproduction {
 }
 
 impl Reproduction {
+    /// A rate that rests on fewer failures than this is measured further, if possible.
+    pub(super) const FEW_FAILURES: u64 = 3;
+
+    pub(crate) fn is_vague(&self) -> bool {
+        self.failed < Self::FEW_FAILURES
+    }
+
     pub(crate) fn is_unmeasured(&self) -> bool {
         self.tries == 0
     }

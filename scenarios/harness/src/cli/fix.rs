@@ -12,16 +12,13 @@ use serde::Serialize;
 use super::progress::Progress;
 use super::subject::InputSource;
 use crate::campaign::{
-    BudgetClock, FixStatus, SavedRun, TimeBudget, Workers, measure, measure_recorded, stored_rate, verify,
-    write_atomically,
+    BudgetClock, FixRecord, FixStatus, SavedRun, TimeBudget, Workers, measure, measure_recorded, stored_rate,
+    verify, write_atomically,
 };
 use crate::outcome::{Failure, RunResult, Verdict};
 use crate::report;
 use crate::run::Catalog;
 use crate::support::{CommandResult, duration, print_note, shell_word};
-
-/// A stored old rate based on fewer failures than this is measured again, if possible.
-const FEW_FAILURES: u64 = 3;
 
 const UNLIMITED_RUNS: u64 = u64::MAX;
 const DEFAULT_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(180));
@@ -37,7 +34,8 @@ pub(super) struct FixSearch {
     /// computed from how often such runs failed before the change]
     #[arg(long, value_name = "N")]
     tries: Option<u64>,
-    /// Real time for all runs together; if it ends before enough runs have passed, the result is undecided
+    /// Real time for all runs together; if it ends before enough runs have passed, the result is undecided,
+    /// and the next replay continues
     /// [default: 3m of CPU time per job]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     time: Option<Duration>,
@@ -74,12 +72,14 @@ impl FixSearch {
         let pool = &mut workers.pool();
         let clock = BudgetClock::start(pool);
         let progress = Progress::searching();
-        let mut old_rate = stored_rate(finding, path);
+        let is_unchanged = is_only_upgraded(finding, source) || source.recording.is_some();
+        let mut record = FixRecord::read(finding, path, stories).unless(is_unchanged);
+        let mut old_rate = record.baseline().unwrap_or_else(|| stored_rate(finding, path));
         // Whatever another build has measured, this one may not find the failure at all.
         let is_upgraded = !finding.is_of_this_build() && !is_only_upgraded(finding, source);
-        let is_vague = old_rate.failed < FEW_FAILURES && self.tries.is_none();
+        let is_vague = old_rate.is_vague() && self.tries.is_none();
         let mut measured = None;
-        if (is_upgraded || is_vague) && source.recording.is_none() {
+        if (is_upgraded || is_vague) && source.recording.is_none() && record.baseline().is_none() {
             progress.message("measuring how often the recorded programs fail".to_owned());
             measured = measure_recorded(path, || workers.pool(), time.map(|total| total / 3))?;
             old_rate = measured
@@ -89,7 +89,7 @@ impl FixSearch {
         }
         progress.message("searching around the finding".to_owned());
         let show = |text| progress.message(text);
-        let mut answer = verify(finding, &old_rate, self.tries, pool, clock.left(time), &show)?;
+        let mut answer = verify(finding, &mut record, &old_rate, self.tries, pool, clock.left(time), &show)?;
         if self.tries.is_none() {
             let rest = clock.left(self.time.map_or(PLAIN_SEEDS_UNTIL, TimeBudget::Real));
             answer = answer.after_plain_seeds(finding, pool, rest, &show)?;
@@ -100,6 +100,7 @@ impl FixSearch {
         } else if is_upgraded {
             answer = answer.given_original(measured.as_ref());
         }
+        record.conclude(&answer, &old_rate);
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
         let Some(new_finding) = answer.finding() else {
             return Ok(Verification { failure, answer, file: None });
@@ -132,7 +133,7 @@ impl Verification {
             FixStatus::StillFails { finding, .. } => {
                 finding.expected.as_ref().map_or(Verdict::Safety, |it| it.verdict)
             }
-            FixStatus::NotSeen { .. } => Verdict::Holds,
+            FixStatus::NotSeen { .. } | FixStatus::Verified { .. } => Verdict::Holds,
             FixStatus::FailsDifferently { .. }
             | FixStatus::Undecided { .. }
             | FixStatus::Unchanged { .. }
@@ -156,7 +157,7 @@ impl Verification {
         let advice = match answer {
             FixStatus::Undecided { needed: None, .. } => "--tries N accepts N passing runs",
             FixStatus::Undecided { .. } => {
-                "the others had no verdict or other failures, or --time was too short"
+                "the others had no verdict or other failures, or --time was too short; the next replay continues"
             }
             _ => return answer.to_string(),
         };

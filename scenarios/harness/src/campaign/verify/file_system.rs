@@ -62,7 +62,7 @@ impl OnExt4 {
         // Allow twice the needed runs, since some neither pass nor have this failure.
         let max_tries = 2 * goal;
         let time = time.map(|amount| amount.min(MAX_TIME));
-        try_until(&finding, SimilarRuns::nth, &mut workers.one(), max_tries, time, &mut |_, outcome| {
+        try_until(&finding, SimilarRuns::nth, &mut workers.one(), 0..max_tries, time, &mut |_, outcome| {
             fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
                 && outcome.tested.file_system().filter(allows_more).is_none();
             let has_tested_something = outcome.tested.nothing.is_empty();

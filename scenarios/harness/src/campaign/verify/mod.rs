@@ -8,21 +8,26 @@
 mod baseline;
 mod coverage;
 mod file_system;
+mod record;
 mod saved;
 mod similar_runs;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
+use std::time::Duration;
 
 use serde::Serialize;
 
 pub(crate) use self::baseline::{has_same_simulator, measure_recorded, stored_rate};
 use self::coverage::{ENOUGH_SEEDS, VerifiedExtent};
+pub(crate) use self::record::FixRecord;
+pub(crate) use self::saved::measure_rare_finding;
 pub(crate) use self::similar_runs::SimilarRuns;
 use super::reproduction::Reproduction;
 use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
 use crate::outcome::{Failure, Remark, RunResult, Tolerance, Verdict};
-use crate::support::CommandError;
+use crate::support::{CommandError, Stopwatch};
 pub(crate) use file_system::OnExt4;
 
 /// Measuring a reproduction rate stops after this many reproductions or [`MAX_MEASURED`] runs.
@@ -34,6 +39,15 @@ const BLIND_TRIES: u64 = 60;
 
 /// The maximum number of runs per required pass, since some count neither as a pass nor as a reproduction.
 const MAX_WASTE: u64 = 4;
+
+/// The number of similar runs for a finding whose verification has finished: two of each kind.
+const REGRESSION_RUNS: u64 = 8;
+
+/// How often a verification saves its progress, in case it is killed.
+const SAVE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The time for checking that one finding of a corpus is fixed.
+pub(crate) const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
 
 /// The result of checking whether a finding's failure is fixed.
 #[derive(Serialize)]
@@ -59,6 +73,8 @@ pub(crate) enum FixStatus {
         #[serde(flatten)]
         coverage: VerifiedExtent,
     },
+    /// The fix was verified before, and a few similar runs have passed again.
+    Verified { passed: u64, passed_before: u64 },
     /// Too few similar runs passed, or the required number is unknown.
     Undecided { passed: u64, needed: Option<u64> },
     /// The similar runs passed, but with the programs that had the failure.
@@ -89,6 +105,10 @@ impl FixStatus {
         }
     }
 
+    pub(crate) fn is_fixed(&self) -> bool {
+        matches!(self, Self::NotSeen { .. } | Self::Verified { .. })
+    }
+
     /// Returns whether a corpus with this finding keeps its campaign from passing. If the earlier rate is unknown, no
     /// number of runs could show a fix, so any that pass must do.
     pub(crate) fn lacks_evidence(&self) -> bool {
@@ -105,6 +125,7 @@ impl FixStatus {
         match self {
             Self::StillFails { finding, .. } | Self::FailsDifferently { finding, .. } => Some(finding),
             Self::NotSeen { .. }
+            | Self::Verified { .. }
             | Self::Undecided { .. }
             | Self::Unchanged { .. }
             | Self::NoLongerFound { .. } => None,
@@ -124,6 +145,12 @@ impl fmt::Display for FixStatus {
             }
             Self::NotSeen { passed, baseline: Reproduction { failed, tries, .. }, coverage } => {
                 write!(f, "not seen in {passed} runs; it failed in {failed} of {tries} before\n  {coverage}")
+            }
+            Self::Verified { passed, passed_before } => {
+                write!(
+                    f,
+                    "its fix was verified before by {passed_before} runs, and {passed} similar runs pass now"
+                )
             }
             Self::Unchanged { passed } => write!(
                 f,
@@ -151,7 +178,25 @@ pub(crate) fn measure(
     max_tries: u64,
     time: TimeBudget,
 ) -> Result<Reproduction, CommandError> {
-    let mut baseline = Reproduction::default();
+    measure_further(
+        finding,
+        Reproduction::default(),
+        ENOUGH_FAILURES,
+        pool,
+        max_tries.min(MAX_MEASURED),
+        time,
+    )
+}
+
+/// Adds tries to `baseline`, until it has `enough_failures` or `max_tries`.
+fn measure_further(
+    finding: &SavedRun,
+    mut baseline: Reproduction,
+    enough_failures: u64,
+    pool: &mut Pool,
+    max_tries: u64,
+    time: TimeBudget,
+) -> Result<Reproduction, CommandError> {
     // Do not measure hangs, because each reproduction would run until the timeout.
     // Such a run has exhausted its CPU time or memory, or was killed and so has no digest.
     let hangs =
@@ -162,20 +207,56 @@ pub(crate) fn measure(
     let own_failures = finding.failures();
     let is_own =
         |failure: &Failure| own_failures.iter().any(|own| own.recurs_as(failure, Tolerance::OtherBuild));
-    try_until(finding, SimilarRuns::nth, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
+    try_until(finding, SimilarRuns::nth, pool, baseline.tries..max_tries, time, &mut |_, outcome| {
         baseline.tries += 1;
         baseline.failed += u64::from(finding.recurs_in(&outcome, Tolerance::OtherBuild));
         let others =
             outcome.failures.iter().filter(|failure| failure.verdict.is_failure() && !is_own(failure));
         baseline.others.extend(others.map(|failure| failure.identity.id()));
-        baseline.failed >= ENOUGH_FAILURES
+        baseline.failed >= enough_failures
     })?;
     Ok(baseline)
 }
 
-/// Tries to reproduce a finding's failure, until `wanted` tries have passed, or as many as the baseline calls for.
+/// Checks a finding of a corpus: by a few runs if its verification has finished, and otherwise by continuing that.
+/// `baseline` is only called if the record has none.
+pub(crate) fn verify_kept(
+    finding: &SavedRun,
+    record: &mut FixRecord,
+    baseline: impl FnOnce(&Pool) -> Result<Reproduction, CommandError>,
+    pool: &mut Pool,
+    progress: &dyn Fn(String),
+) -> Result<FixStatus, CommandError> {
+    let Some(earlier) = record.finished().cloned() else {
+        let baseline = record.baseline().map_or_else(|| baseline(pool), Ok)?;
+        // Too few runs leave the test undecided if the rate says how many must pass, so these get more time.
+        let time = SEARCH_TIME.map(|time| if baseline.needed_tries().is_some() { 10 * time } else { time });
+        let status = verify(finding, record, &baseline, None, pool, time, progress)?;
+        record.conclude(&status, &baseline);
+        return Ok(status);
+    };
+    let mut runs = VerificationRuns::default();
+    let indices = 0..BLIND_TRIES * MAX_WASTE;
+    try_until(finding, SimilarRuns::nth, pool, indices, SEARCH_TIME, &mut |request, outcome| {
+        runs.add(finding, &earlier.baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+        runs.same_failure.is_some() || runs.count >= REGRESSION_RUNS && (runs.passed > 0 || runs.has_failed())
+    })?;
+    if let Some(status) = runs.take_failure() {
+        record.conclude(&status, &earlier.baseline);
+        return Ok(status);
+    }
+    Ok(match runs.passed {
+        0 => FixStatus::Undecided { passed: 0, needed: Some(1) },
+        passed if earlier.is_verified => FixStatus::Verified { passed, passed_before: earlier.passed },
+        passed => FixStatus::Undecided { passed, needed: None },
+    })
+}
+
+/// Tries to reproduce a finding's failure, until `wanted` tries have passed, or as many as the baseline calls for. In
+/// the second case, it continues after the runs that `record` has of the same programs.
 pub(crate) fn verify(
     finding: &SavedRun,
+    record: &mut FixRecord,
     baseline: &Reproduction,
     wanted: Option<u64>,
     pool: &mut Pool,
@@ -184,18 +265,31 @@ pub(crate) fn verify(
 ) -> Result<FixStatus, CommandError> {
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
-    let mut runs = VerificationRuns::default();
-    let max_runs = goal.saturating_mul(MAX_WASTE);
-    try_until(finding, SimilarRuns::nth, pool, max_runs, time, &mut |request, outcome| {
+    let (count, passed) = if wanted.is_none() { record.progress(baseline) } else { (0, 0) };
+    let mut runs = VerificationRuns { count, passed, ..VerificationRuns::default() };
+    // The record never gets past a run that has failed, or the next verification would skip that run.
+    let mut save = |runs: &VerificationRuns| {
+        if wanted.is_none() && !runs.has_failed() {
+            record.save_progress(runs.count, runs.passed, baseline);
+        }
+    };
+    let mut saved = Stopwatch::start();
+    let indices = count..count.saturating_add(goal.saturating_mul(MAX_WASTE));
+    try_until(finding, SimilarRuns::nth, pool, indices, time, &mut |request, outcome| {
         runs.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+        if saved.elapsed() >= SAVE_INTERVAL {
+            save(&runs);
+            saved = Stopwatch::start();
+        }
         progress(format!("searching around the finding: {} of {goal} runs have passed", runs.passed));
         // After another failure, keep looking for the finding's own, but only for `goal` runs in all.
         runs.same_failure.is_some() || runs.passed >= goal || runs.new_failure.is_some() && runs.count >= goal
     })?;
+    save(&runs);
     let passed = runs.passed;
     Ok(match runs.take_failure() {
         Some(status) => status,
-        None if needed == Some(passed) => {
+        None if needed.is_some_and(|needed| passed >= needed) => {
             FixStatus::NotSeen { passed, baseline: baseline.clone(), coverage: runs.coverage }
         }
         None => FixStatus::Undecided { passed, needed },
@@ -216,7 +310,7 @@ impl FixStatus {
         let missing = ENOUGH_SEEDS.saturating_sub(coverage.plain_seeds);
         let mut runs = VerificationRuns { count: passed, coverage, ..VerificationRuns::default() };
         let is_plain = true;
-        try_until(finding, SimilarRuns::plain, pool, missing, time, &mut |request, outcome| {
+        try_until(finding, SimilarRuns::plain, pool, 0..missing, time, &mut |request, outcome| {
             runs.add(finding, &baseline, is_plain, request, outcome);
             progress(format!("the runs have passed, and so have {} plain seeds", runs.coverage.plain_seeds));
             runs.same_failure.is_some()
@@ -274,6 +368,10 @@ impl VerificationRuns {
         }
     }
 
+    fn has_failed(&self) -> bool {
+        self.same_failure.is_some() || self.new_failure.is_some()
+    }
+
     fn take_failure(&mut self) -> Option<FixStatus> {
         if let Some(finding) = self.same_failure.take() {
             return Some(FixStatus::StillFails { finding, tries: self.count });
@@ -288,24 +386,25 @@ fn try_until(
     finding: &SavedRun,
     nth: fn(&SimilarRuns, usize) -> RunRequest,
     pool: &mut Pool,
-    max_tries: u64,
+    indices: Range<u64>,
     time: TimeBudget,
     visit: &mut dyn FnMut(RunRequest, RunResult) -> bool,
 ) -> Result<(), CommandError> {
-    if max_tries == 0 || time.amount().is_zero() {
+    if indices.is_empty() || time.amount().is_zero() {
         return Ok(());
     }
     let clock = BudgetClock::start(pool);
     let (_, decisions) = pool.record(finding.request())?;
     let steps = finding.expected.as_ref().map(|run| run.steps.clone()).unwrap_or_default();
     let similar = SimilarRuns::new(finding.request(), &decisions, steps);
-    let indices = 0..usize::try_from(max_tries).unwrap_or(usize::MAX);
-    let requests = indices.take_while(|_| clock.is_within(time)).map(|index| nth(&similar, index));
+    let [first, end] = [indices.start, indices.end].map(|index| usize::try_from(index).unwrap_or(usize::MAX));
+    let requests = (first..end).take_while(|_| clock.is_within(time)).map(|index| nth(&similar, index));
     let mut waiting = BTreeMap::new();
-    let mut visited = 0;
+    let mut visited = first;
     let mut is_over = false;
     pool.run_until(requests, &mut |request, outcome| {
-        waiting.insert(request.tag, outcome);
+        // The pool tags the requests from zero.
+        waiting.insert(first + request.tag, outcome);
         while !is_over && let Some(outcome) = waiting.remove(&visited) {
             is_over = visit(nth(&similar, visited), outcome);
             visited += 1;

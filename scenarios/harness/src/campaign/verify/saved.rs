@@ -1,15 +1,36 @@
-//! Measures how often each finding saved by a campaign reproduces.
+//! Measures how often each finding saved by a campaign or a test reproduces.
 
+use std::path::Path;
 use std::time::Duration;
 
 use stormglass_checker::Sort;
 
-use super::{MAX_MEASURED, measure};
-use crate::campaign::{Campaign, Pool, SavedRun, TimeBudget, build, write_atomically};
+use super::{MAX_MEASURED, measure, measure_further, stored_rate};
+use crate::campaign::{Campaign, Pool, Reproduction, SavedRun, TimeBudget, build, write_atomically};
 use crate::support::{CommandError, Stopwatch};
 
 /// Measuring all findings may take a tenth of the campaign's real time, but at least this long.
 const MIN_TIME: Duration = Duration::from_secs(1);
+
+/// The number of tries after which a failure counts as too rare to be measured.
+const MAX_MEASURED_IF_RARE: u64 = 2000;
+
+/// Continues to measure the finding at `path` if its rate is vague. The fix will replace the only program that has the
+/// failure, and without a rate no number of runs could verify it.
+pub(crate) fn measure_rare_finding(
+    path: &Path,
+    pool: &mut Pool,
+    time: TimeBudget,
+) -> Result<(), CommandError> {
+    let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
+    let rate = stored_rate(&finding, path);
+    if rate.is_vague() {
+        let rate =
+            measure_further(&finding, rate, Reproduction::FEW_FAILURES, pool, MAX_MEASURED_IF_RARE, time)?;
+        write_atomically(path, &finding.text_with_rate(rate)?)?;
+    }
+    Ok(())
+}
 
 impl Campaign {
     /// Measures how often each Rust finding reproduces, before a rebuild replaces the failing

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use super::progress::TestProgress;
 use super::{Settings, StoryTest};
-use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers, write_atomically};
+use crate::campaign::{
+    Reproduction, RunRequest, SavedRun, TimeBudget, Workers, cores, measure_rare_finding, write_atomically,
+};
 use crate::cli::failure::FailureJob;
 use crate::diagnosis::shrink::{Minimality, ShrinkBudget};
 use crate::outcome::{RunResult, ViolationKind};
@@ -143,6 +145,10 @@ impl FailedRun {
             page: page.clone(),
         };
         let handled = job.handle(&mut |size| progress.note(size.progress()))?;
+        if let Some(path) = &handled.finding {
+            progress.note("measuring how often similar runs fail");
+            measure_rare_finding(path, &mut settings.limits.pool(cores()), time.map(|time| time / 2))?;
+        }
         let (mut lines, mut summary) =
             (Vec::new(), self.kept.as_ref().and_then(|kept| kept.finding.summary.clone()));
         match &handled.shrunk {

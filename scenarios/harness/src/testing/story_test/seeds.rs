@@ -13,13 +13,15 @@ use super::failure::{CorpusFinding, FailedRun};
 use super::progress::TestProgress;
 use super::{Settings, profile, registry, story_name};
 use crate::campaign::{
-    Campaign, CampaignEvent, CampaignPlan, FixStatus, KnownFailures, Pool, SavedRun, continue_past_known,
-    cores, search_time, stored_rate, verify,
+    Campaign, CampaignEvent, CampaignPlan, FixRecord, FixStatus, KnownFailures, Pool, SavedRun,
+    continue_past_known, cores, stored_rate, verify_kept,
 };
+use crate::outcome::RunResult;
 use crate::report;
+use crate::run::Catalog;
 use crate::story::Story;
 use crate::support::ci_log::inert;
-use crate::support::{CommandError, Stopwatch, print_note, printable};
+use crate::support::{CommandError, Stopwatch, print_note, printable, shell_word};
 use crate::testing::seeds::{Seeds, is_replay};
 use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 
@@ -51,6 +53,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     let replays = pool.run_all(corpus.iter().map(|kept| kept.finding.request()).collect())?;
     for (kept @ CorpusFinding { path, finding }, outcome) in corpus.iter().zip(replays) {
         if fails_test(&outcome) {
+            withdraw_fixes(&corpus, &outcome);
             let failure = FailedRun { request: finding.request(), outcome, kept: Some(kept.clone()) };
             return Ok(TestResult::Fails(Box::new(failure)));
         }
@@ -79,6 +82,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     })?;
     let tally = campaign.tally().clone();
     if let Some(failure) = first {
+        withdraw_fixes(&corpus, &failure.outcome);
         // Show warnings on failure too: one may report a caught panic that caused the failure.
         if crate::run::unsupported::reason(&failure.outcome).is_none() {
             print_summary(&conclude(tally, &known), story, began.elapsed());
@@ -104,23 +108,33 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     Ok(why_undecided(&result).map_or(TestResult::Holds, TestResult::Undecided))
 }
 
+/// Makes the next fix of a failure that is back need a whole verification again.
+fn withdraw_fixes(corpus: &[CorpusFinding], outcome: &RunResult) {
+    for CorpusFinding { path, finding } in corpus {
+        FixRecord::withdraw_if_back(finding, path, outcome);
+    }
+}
+
 /// Checks that a finding is fixed. Its replay is not enough, since it gives another run after a code change.
 fn try_similar_runs(
     kept: &CorpusFinding,
     pool: &mut Pool,
     progress: &TestProgress<'_>,
 ) -> Result<TestResult, CommandError> {
-    // With `None`, the rate at which similar runs failed before the change decides how many must pass now.
-    let earlier_rate = stored_rate(&kept.finding, &kept.path);
-    let status = verify(&kept.finding, &earlier_rate, None, pool, search_time(&earlier_rate), &|text| {
-        progress.note(text)
-    })?;
-    let line = format!("{}: {status}", kept.path.display());
+    let CorpusFinding { path, finding } = kept;
+    let mut record = FixRecord::read(finding, path, &Catalog::default());
+    let earlier_rate = |_: &Pool| Ok(stored_rate(finding, path));
+    let status = verify_kept(finding, &mut record, earlier_rate, pool, &|text| progress.note(text))?;
+    let line = format!("{}: {status}", path.display());
     match status {
-        FixStatus::NotSeen { .. } => println!("{line}"),
+        _ if status.is_fixed() => println!("{line}"),
+        FixStatus::Undecided { passed: 1.., needed: Some(_) } => {
+            return Ok(TestResult::Undecided(format!("{line}; run the test again to continue")));
+        }
         _ if status.lacks_evidence() => return Ok(TestResult::Undecided(line)),
         FixStatus::Undecided { .. } => print_note(format!(
-            "{line}. This does not fail the test, but the fix is not verified: run more seeds with STORMGLASS_SEEDS"
+            "{line}. This does not fail the test, but the fix is not verified; `{}` accepts it if that many runs pass",
+            report::command(&format!("replay {} --tries 1000", shell_word(&path.to_string_lossy())))
         )),
         _ => print_note(line),
     }
