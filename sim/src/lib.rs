@@ -192,6 +192,7 @@ pub mod activity {
         Action, DiskOperation, Event, LineListener, LogLevel, Occurrence, include_native_nodes, next_event,
         next_event_down_to, on_line,
     };
+    pub use crate::engine::native_statics::{PrivateStatics, watch_statics};
     pub use crate::engine::net::connections::{
         ConnectionEnd, FaultMark, Requests, Served, SocketOwner, ThreadHistory,
     };

@@ -36,6 +36,7 @@ mod secrets;
 mod seeds;
 mod sharing;
 mod stalls;
+mod statics;
 mod store;
 mod threads;
 mod triggers;

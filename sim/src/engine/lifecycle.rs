@@ -164,7 +164,9 @@ pub(crate) fn start(node: NodeId) {
         if let Some(factory) = factory {
             // The factory is code of the node: it sees the node's clock and draws from the node's stream.
             let (caller, fenced) = (context.node.replace(node), context.fenced.replace(false));
+            let statics = context.world.borrow_mut().start_statics(node);
             let task = crate::guard::inside(|| factory(node));
+            drop(statics);
             context.node.set(caller);
             let key = executor::spawn_boxed(node, task, site);
             context.executor.borrow_mut().begin_main(key);

@@ -19,6 +19,7 @@ pub(crate) mod file_systems;
 pub(crate) mod libc_hooks;
 pub(crate) mod lifecycle;
 pub(crate) mod moment;
+pub(crate) mod native_statics;
 pub(crate) mod net;
 pub(crate) mod node_disk;
 pub(crate) mod observed;

@@ -118,6 +118,7 @@ pub(crate) struct WorldState {
     pub(crate) real_files: RealFiles,
     pub(crate) printed: Printed,
     pub(crate) misses: Misses,
+    pub(crate) native_statics: super::native_statics::NativeStatics,
     pub(crate) executables: super::executables::Accounts,
     pub(crate) file_systems: super::file_systems::FileSystems,
     pub(crate) rules: super::rules::SimulatorRules,
@@ -178,6 +179,7 @@ impl WorldState {
             real_files: RealFiles::new(),
             printed: Printed::new(),
             misses: Misses::new(),
+            native_statics: super::native_statics::NativeStatics::new(),
             executables: super::executables::Accounts::new(),
             file_systems: super::file_systems::FileSystems::new(),
             rules: super::rules::SimulatorRules::USUAL,
@@ -236,6 +238,7 @@ impl WorldState {
         self.real_files = RealFiles::new();
         self.printed = Printed::new();
         self.misses = Misses::new();
+        self.native_statics = super::native_statics::NativeStatics::new();
         self.executables = super::executables::Accounts::new();
         self.file_systems = super::file_systems::FileSystems::new();
         self.rules = super::rules::SimulatorRules::USUAL;

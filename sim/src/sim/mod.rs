@@ -176,6 +176,21 @@ impl Sim {
         with_world(|world| world.workers.missing_points)
     }
 
+    /// Returns the paths of the [watched](crate::activity::watch_statics) variables that had changed when a native node restarted.
+    #[doc(hidden)]
+    pub fn surviving_statics(&self) -> Vec<String> {
+        with_world(|world| world.native_statics.survivors.iter().map(ToString::to_string).collect())
+    }
+
+    /// Gives each native node its own copy of some variables. Call this before the first run. It has no effect outside
+    /// of a [fork](guard::in_fork), since a program that shares references to them may crash.
+    #[doc(hidden)]
+    pub fn make_private(&mut self, statics: &crate::engine::native_statics::PrivateStatics) {
+        if guard::is_fork() {
+            with_world(|world| world.native_statics.make_private(statics));
+        }
+    }
+
     /// Runs the world until the future that `f` returns completes, or until a finding. The nodes then stop
     /// where they are, and another `run` continues from there.
     pub fn run<F: Future>(&mut self, f: impl FnOnce(World) -> F) -> Outcome<F::Output> {

@@ -107,6 +107,11 @@ pub fn static_variables(_: &dyn Fn(&str) -> bool) -> Vec<std::ops::Range<usize>>
     Vec::new()
 }
 
+/// Returns an empty list, for the same reason.
+pub(crate) fn named_statics(_: &[&str]) -> Vec<(&'static str, std::ops::Range<usize>)> {
+    Vec::new()
+}
+
 pub(crate) mod progress {
     use std::fmt::Arguments;
 

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A dead connection or an uncaught exception that may explain a failure. It has no effect on the verdict.
+/// A dead connection, an uncaught exception or a lost static variable that may explain a failure. It has no effect on the verdict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clue {
     /// What is wrong.
     pub what: String,
-    /// A description of when the problem began, and after which fault.
+    /// A description of when the problem began and after which fault, or of its remedy.
     pub since: String,
     /// Whether reports show this clue by default.
     pub is_relevant: bool,

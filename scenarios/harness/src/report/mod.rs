@@ -34,6 +34,6 @@ pub(crate) use rehearsal::transcript;
 pub(crate) use summary::{SummaryDetail, opening};
 pub use tested::remark_lines;
 pub(crate) use tested::{brief_lines, cost_lines, notes, tested_lines};
-pub(crate) use text::{command_line, label, other_failures, verdict, weather};
+pub(crate) use text::{clue_lines, command_line, label, other_failures, verdict, weather};
 pub use text::{details, failure, headline};
 pub(crate) use witness::witness;

@@ -79,6 +79,11 @@ fn indented(lines: &[String]) -> String {
     lines.iter().map(|line| indent(printable(line))).collect()
 }
 
+pub(crate) fn clue_lines(outcome: &RunResult) -> impl Iterator<Item = String> {
+    let relevant = outcome.clues.iter().filter(|clue| clue.is_relevant);
+    relevant.flat_map(|clue| [format!("clue:    {}", clue.what), format!("         {}", clue.since)])
+}
+
 /// Returns the lines below the headline of a failure: its cause, its witness, clues, and the run's other failures.
 fn evidence(outcome: &RunResult) -> Vec<String> {
     let Some(violation) = outcome.violation() else { return Vec::new() };
@@ -86,9 +91,7 @@ fn evidence(outcome: &RunResult) -> Vec<String> {
     let mut lines: Vec<_> = outcome.failures.first().and_then(cause).into_iter().collect();
     let lines_in_headline = usize::from(witness_as_headline(violation, outcome.profile).is_some());
     lines.extend(failed_tests(outcome).into_iter().chain(witness(violation)).skip(lines_in_headline));
-    for clue in outcome.clues.iter().filter(|clue| clue.is_relevant) {
-        lines.extend([format!("clue:    {}", clue.what), format!("         {}", clue.since)]);
-    }
+    lines.extend(clue_lines(outcome));
     lines.extend(other_failures(outcome).map(|title| format!("also: {title}")));
     lines.extend(super::file_system_line(outcome));
     lines.extend(super::disk_error_lines(outcome));

@@ -48,6 +48,7 @@ impl EndedRun<'_> {
         let serial_nodes = sim.serial_nodes();
         let stuck_node = StuckNode::among(sim.repeated_lines());
         let missing_points = sim.missing_points();
+        let survivors = sim.surviving_statics();
         let costs = PhaseCosts::new(sim.phase_costs());
         let file_system = sim.file_system_relied_on();
         let story_kind = story.profile().of_run(!executables.usage.is_empty());
@@ -113,7 +114,7 @@ impl EndedRun<'_> {
         }
         trace_end::add_dispute(request, &mut outcome, self.world.trace.as_mut(), dispute);
         let (costs, lacks_places) = (CpuCosts::of(&executables.usage), deadlocks.lacks_places);
-        let attempt = RunAttempt { costs, lacks_places, ..unsupported::explain(outcome).into() };
+        let attempt = RunAttempt { costs, lacks_places, survivors, ..unsupported::explain(outcome).into() };
         CompletedRun { attempt, trace: self.world.trace, history }
     }
 

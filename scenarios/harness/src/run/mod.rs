@@ -155,6 +155,9 @@ fn create_world(
     if request.locates_futures {
         sim.locate_futures();
     }
+    if let Some(statics) = &request.private_statics {
+        sim.make_private(statics);
+    }
     if request.traces_packets {
         sim.trace_packets();
     }

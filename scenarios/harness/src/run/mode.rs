@@ -37,6 +37,11 @@ pub(crate) enum Mode {
 }
 
 impl Mode {
+    /// Returns the nearest mode that has a fork.
+    pub(crate) fn in_fork(self) -> Self {
+        if self == Self::Here { Self::Fork } else { self }
+    }
+
     /// Prepares a fork, before its world begins.
     pub(crate) fn prepare(self) {
         // Both probes build the runtime, since that changes static variables, which linked processes inherit.
@@ -109,12 +114,15 @@ pub(crate) struct RunAttempt {
     /// Whether the run may have a deadlock, which only an attempt that [locates futures](super::RunRequest) can describe.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_places: bool,
+    /// The static variables that had changed when a native node restarted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) survivors: Vec<String>,
     #[serde(default, skip_serializing_if = "CpuCosts::is_empty")]
     pub(crate) costs: CpuCosts,
 }
 
 impl From<RunResult> for RunAttempt {
     fn from(result: RunResult) -> Self {
-        Self { result, need: None, lacks_places: false, costs: CpuCosts::default() }
+        Self { result, need: None, lacks_places: false, survivors: Vec::new(), costs: CpuCosts::default() }
     }
 }

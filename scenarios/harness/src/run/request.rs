@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use stormglass_sim::activity::PrivateStatics;
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
@@ -113,6 +114,12 @@ pub struct RunRequest {
     /// Whether this attempt repeats one that may have a deadlock, to record where its futures wait. It prints nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub locates_futures: bool,
+    /// The static variables of which each native node has its own copy: see `runner/statics.rs`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub private_statics: Option<PrivateStatics>,
+    /// Whether only the verdict of this attempt matters. Its output is discarded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_experiment: bool,
     /// Whether this run must capture stack traces, because it will not be repeated if it fails.
     #[serde(skip)]
     pub captures_stacks: bool,

@@ -8,6 +8,7 @@ use std::fs::File;
 use stormglass_sim::guard::{self, ForkError};
 use stormglass_sim::process;
 
+use super::statics;
 use crate::outcome::{Failure, RunResult, Verdict, Violation, ViolationKind};
 use crate::run::mode::{Mode, Need, RunAttempt};
 use crate::run::{self, RunRequest, STACK, STEP};
@@ -32,12 +33,16 @@ pub(crate) trait Host {
     fn accept(&mut self, _: &RunRequest) {}
 }
 
-/// Returns the result of an execution, or `None` if it needs controls. `request` gains the endless loops that were found.
+/// Returns the result of an execution, or `None` if it needs controls. `request` gains the endless loops that were found,
+/// and the static variables whose reset makes the run fail.
 pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunRequest) -> Option<RunResult> {
     let mut mode = host.first_mode(story, request);
+    if request.private_statics.is_some() {
+        mode = mode.in_fork();
+    }
     let mut attempt = host.attempt(story, request, mode).unwrap_or_else(|| lacks_fork(request).into());
     loop {
-        let RunAttempt { result, need, lacks_places, .. } = attempt;
+        let RunAttempt { result, need, lacks_places, survivors, .. } = attempt;
         let next = match need {
             Some(Need::Controls) => return None,
             Some(Need::TimeIn(endless)) if request.loops.len() < MAX_ENDLESS_LOOPS => {
@@ -48,14 +53,25 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
             Some(Need::Fork) => Mode::Fork,
             Some(Need::Threads) => Mode::Threads,
             Some(Need::MaybeRuntime) if lacks_runtime(host, story, request, &result) => Mode::Threads,
+            None if result.verdict == Verdict::Holds
+                && statics::lacks_reset(request, &survivors, |it| {
+                    host.attempt(story, it, mode.in_fork())
+                }) =>
+            {
+                mode.in_fork()
+            }
             _ => {
-                let result =
+                let mut result =
                     if lacks_places { with_places(host, story, request, mode, result) } else { result };
+                if let Some(private) = &request.private_statics {
+                    statics::add_clue(&mut result, private);
+                }
                 host.accept(request);
                 return Some(RunResult { had_threads: mode == Mode::Threads, ..result });
             }
         };
-        let is_allowed = matches!(need, Some(Need::TimeIn(_))) || next != mode && story.may_have_threads();
+        let is_allowed =
+            matches!(need, None | Some(Need::TimeIn(_))) || next != mode && story.may_have_threads();
         match is_allowed.then(|| host.attempt(story, request, next)).flatten() {
             Some(later) => (attempt, mode) = (later, next),
             None => {
@@ -138,7 +154,9 @@ impl RunResult {
 
 /// Makes an attempt in this fork, and returns it as JSON for [`read_answer`].
 pub(super) fn answer(request: &RunRequest, mode: Mode, attempt: impl FnOnce() -> RunAttempt) -> Vec<u8> {
-    if request.locates_futures || matches!(mode, Mode::Probe { .. } | Mode::FirstStep) {
+    // In the other modes, the fork of an experiment may be reused, so the worker discards its output.
+    let is_experiment = request.is_experiment && mode == Mode::Fork;
+    if is_experiment || request.locates_futures || matches!(mode, Mode::Probe { .. } | Mode::FirstStep) {
         silence();
     }
     mode.prepare();

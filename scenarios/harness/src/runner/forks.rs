@@ -60,6 +60,9 @@ pub(crate) struct WorkerHost {
 impl WorkerHost {
     /// Starts the fork servers, if it `has_forks`. No world may have run in this process.
     pub(crate) fn start(stories: &Catalog, has_forks: bool, on_attempt: fn(&RunRequest)) -> Self {
+        if has_forks {
+            super::statics::watch();
+        }
         let has_trials = has_forks && stories.iter().any(Story::has_trials);
         let output = if has_trials { HeldOutput::new().ok() } else { None };
         let in_fork = |message: &[u8]| {
@@ -98,13 +101,13 @@ impl WorkerHost {
 
     fn in_fork(&self, server: usize, request: &RunRequest, mode: Mode, may_reuse: bool) -> RunAttempt {
         // The output of these attempts is discarded, and must not displace that of the run which they examine.
-        if !request.locates_futures && !matches!(mode, Mode::Probe { .. }) {
+        if !request.locates_futures && !request.is_experiment && !matches!(mode, Mode::Probe { .. }) {
             _ = self.output.as_ref().map(|output| output.end(false));
         }
         let ask = || {
             let server =
                 self.servers[server].process.as_ref().map_err(|it| io::Error::other(it.to_string()))?;
-            let holds_output = may_reuse || mode == Mode::Trial;
+            let holds_output = may_reuse || mode == Mode::Trial || request.is_experiment;
             let message = serde_json::to_vec(&(request, mode, holds_output)).map_err(io::Error::from)?;
             // A thread that never blocks cannot end its run at the timeout by itself.
             let limit =
@@ -115,7 +118,10 @@ impl WorkerHost {
                 server.in_new_fork(limit, &message)
             }
         };
-        read_answer(request, ask())
+        match &self.output {
+            Some(output) if request.is_experiment => read_answer(request, output.without_output_of(ask)),
+            _ => read_answer(request, ask()),
+        }
     }
 
     /// Makes an attempt in a reusable fork if enough runs have passed. A new fork repeats all failures and a sample of
@@ -128,6 +134,10 @@ impl WorkerHost {
         let server = &self.servers[index];
         let is_waiting = |server: &ServerState| server.process.as_ref().is_ok_and(|it| it.has_waiting_fork());
         let may_reuse = server.passes >= PASSES_BEFORE_REUSE && !server.has_diverged;
+        // Experiments may fail in a correct test, and a failure that counts is repeated afterwards.
+        if request.is_experiment {
+            return self.in_fork(index, request, mode, may_reuse);
+        }
         let is_reused = may_reuse && is_waiting(server);
         let attempt = self.in_fork(index, request, mode, may_reuse);
         let server = &mut self.servers[index];

@@ -1,7 +1,7 @@
 //! Holds back what a fork prints, so that its parent can discard the output of a run that will be repeated.
 
 use std::fs::File;
-use std::io::{self, Seek};
+use std::io::{self, Seek, SeekFrom};
 
 use crate::support::os;
 
@@ -19,6 +19,17 @@ impl HeldOutput {
     /// Redirects the streams of this fork. On error, the inherited ones stay in use.
     pub(crate) fn capture(&self) {
         _ = os::redirect_stdout(&self.stdout).and(os::redirect_stderr(&self.stderr));
+    }
+
+    /// Calls `run`, and drops what a fork writes meanwhile. What was held before stays.
+    pub(crate) fn without_output_of<R>(&self, run: impl FnOnce() -> R) -> R {
+        let ends = [&self.stdout, &self.stderr].map(|mut file| (file, file.stream_position()));
+        let result = run();
+        for (mut file, end) in ends {
+            // On error, the output is only shown twice.
+            _ = end.and_then(|end| file.set_len(end).and(file.seek(SeekFrom::Start(end))));
+        }
+        result
     }
 
     /// Prints or drops what the fork has written, and empties the files for the next one.

@@ -14,6 +14,7 @@ mod controls;
 mod forks;
 mod held_output;
 mod merge;
+mod statics;
 #[cfg(test)]
 mod tests;
 mod visit;

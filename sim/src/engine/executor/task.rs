@@ -98,6 +98,7 @@ pub(crate) fn spawn_boxed(
             drop(task);
             return TaskKey::new(u32::MAX, u32::MAX);
         }
+        let task = context.world.borrow().with_statics(node, task);
         let parent = context.task.get();
         let (key, serial) =
             context.executor.borrow_mut().insert(node, task, site, context.cause.get(), parent);

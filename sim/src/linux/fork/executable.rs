@@ -70,6 +70,12 @@ pub fn static_variables(is_wanted: &dyn Fn(&str) -> bool) -> Vec<Range<usize>> {
     variables().iter().filter(|it| is_wanted(&it.name)).map(|it| it.memory.clone()).collect()
 }
 
+/// Returns the paths and address ranges of the writable static variables of these crates.
+pub(crate) fn named_statics(crates: &[&str]) -> Vec<(&'static str, Range<usize>)> {
+    let wanted = variables().iter().filter(|it| crates.contains(&&*it.crate_name));
+    wanted.map(|it| (&*it.name, it.memory.clone())).collect()
+}
+
 /// Returns the index of the variable that contains an address.
 pub(crate) fn find(variables: &[Variable], address: usize) -> Option<usize> {
     let index = variables.partition_point(|it| it.memory.start <= address).checked_sub(1)?;

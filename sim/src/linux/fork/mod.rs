@@ -23,8 +23,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-pub(crate) use executable::may_have_logger;
 pub use executable::static_variables;
+pub(crate) use executable::{may_have_logger, named_statics};
 use meter::Meter;
 use progress::{Page, State};
 pub use server::ForkServer;

@@ -85,7 +85,9 @@ impl FailedRun {
     }
 
     fn message(&self, seed: u64, lines: &[String]) -> String {
-        let witness = self.outcome.violation().map(report::witness).unwrap_or_default().join("\n");
+        let mut evidence = self.outcome.violation().map(report::witness).unwrap_or_default();
+        evidence.extend(report::clue_lines(&self.outcome));
+        let witness = evidence.join("\n");
         let text = format!("seed {seed}: {}\n{witness}\n{}", headline(&self.outcome), lines.join("\n"));
         printable(&text).replace('\n', "\n  ")
     }

@@ -1,0 +1,65 @@
+//! Decides by experiments whether a run has passed only because a static variable survived the restart of a native node.
+//!
+//! That a node has changed a variable proves nothing, since it may be a cache, or the test's way to observe the node. So
+//! the run is repeated with a copy for each node, which a restart resets. A failure of this repetition counts only if a
+//! *control*, with the same copies and without the reset, passes.
+
+use stormglass_sim::activity::{PrivateStatics, watch_statics};
+
+use crate::outcome::{Clue, RunResult, Verdict};
+use crate::run::RunRequest;
+use crate::run::mode::{Need, RunAttempt};
+use crate::support::test_program::TestProgram;
+
+/// Watches the variables of a test program and of the library of its package. Those of dependencies are left alone,
+/// since they hold the state of runtimes and loggers, which the test shares with its nodes.
+pub(super) fn watch() {
+    let Some(program) = TestProgram::current() else { return };
+    let library = program.package.unwrap_or_default().replace('-', "_");
+    let own = [program.path.split("::").next().unwrap_or_default(), &library];
+    let is_under_test = |name: &&str| !name.is_empty() && !name.starts_with("stormglass_");
+    watch_statics(&Vec::from_iter(own.into_iter().filter(is_under_test)));
+}
+
+/// Returns whether a run has passed only because some of the `survivors` were not reset. If so, `request` gains their
+/// reset. `attempt` must use a fork.
+pub(super) fn lacks_reset(
+    request: &mut RunRequest,
+    survivors: &[String],
+    mut attempt: impl FnMut(&RunRequest) -> Option<RunAttempt>,
+) -> bool {
+    if survivors.is_empty() || request.rehearsal.is_some() {
+        return false;
+    }
+    let mut verdict = |names: &[String], resets| {
+        let private_statics = Some(PrivateStatics { names: names.to_vec(), resets });
+        let request = RunRequest { private_statics, is_experiment: true, ..request.without_files() };
+        let RunAttempt { result, need, .. } = attempt(&request)?;
+        // A run without a digest has lost its process, which a reference to the copy of another node can cause.
+        let is_valid = result.digest.is_some() && matches!(need, None | Some(Need::MaybeRuntime));
+        is_valid.then_some(result.verdict)
+    };
+    let fails = |verdict| matches!(verdict, Some(Verdict::Safety | Verdict::Liveness));
+    if verdict(survivors, true) == Some(Verdict::Holds) {
+        return false;
+    }
+    // If a control fails, the test shares this variable on purpose.
+    let mut names = survivors.to_vec();
+    names.retain(|name| verdict(std::slice::from_ref(name), false) == Some(Verdict::Holds));
+    let is_needed =
+        !names.is_empty() && verdict(&names, false) == Some(Verdict::Holds) && fails(verdict(&names, true));
+    request.private_statics = is_needed.then_some(PrivateStatics { names, resets: true });
+    is_needed
+}
+
+/// Names the variables in the result of a run that has failed with copies of them.
+pub(super) fn add_clue(result: &mut RunResult, statics: &PrivateStatics) {
+    if result.verdict.is_failure() {
+        let what = format!(
+            "this fails because a restarted node loses its static variables, as on a real machine: {}",
+            statics.names.join(", ")
+        );
+        let since = "keep such state on the node's disk, or, if it belongs to the test, in a value that the node captures";
+        result.clues.insert(0, Clue { what, since: since.to_owned(), is_relevant: true });
+    }
+}

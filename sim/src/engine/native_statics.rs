@@ -1,0 +1,203 @@
+//! Finds the static variables that survive the restart of a native node, and gives nodes their own copies of them.
+//!
+//! Native nodes share the statics of the test, which is fast, and lets the test observe them. An ordinary run therefore
+//! only notes which variables have changed when a node restarts. The harness then repeats it with [`PrivateStatics`].
+#![expect(unsafe_code, reason = "static variables are read and written by their addresses")]
+
+use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::OnceLock;
+use std::task::{Context, Poll};
+
+use serde::{Deserialize, Serialize};
+
+use super::executor::{JoinError, Runnable};
+use super::{CONTEXT, WorldState, statics, with_world};
+use crate::NodeId;
+use crate::linux::fork::named_statics;
+
+/// The variables of the code under test.
+static WATCHED: OnceLock<Vec<Variable>> = OnceLock::new();
+
+struct Variable {
+    name: &'static str,
+    address: usize,
+    /// The value before any world has run.
+    first: Vec<u8>,
+}
+
+impl Variable {
+    fn value(&self) -> &[u8] {
+        // SAFETY: the symbol table has a variable of this size here. No other thread runs the code under test, and callers
+        // drop the slice before that code continues.
+        unsafe { std::slice::from_raw_parts(self.address as *const u8, self.first.len()) }
+    }
+
+    fn has_changed(&self) -> bool {
+        self.value() != self.first
+    }
+}
+
+/// Makes worlds note which static variables of these crates survive a restart. Call it before any world has run, in a
+/// process that runs one at a time. It has no effect on a platform or in a program without symbols.
+pub fn watch_statics(crates: &[&str]) {
+    WATCHED.get_or_init(|| {
+        let mut watched = Vec::new();
+        for (name, memory) in named_statics(crates) {
+            // The macros of `tracing` put the state of each call site into the crate that uses them.
+            if !name.ends_with("::__CALLSITE") {
+                let mut variable = Variable { name, address: memory.start, first: vec![0; memory.len()] };
+                variable.first = variable.value().to_vec();
+                watched.push(variable);
+            }
+        }
+        // What an allocation changes belongs to the allocator, which all nodes must share.
+        let _block = std::hint::black_box(Vec::<u8>::with_capacity(1 << 10));
+        watched.retain(|variable| !variable.has_changed());
+        watched
+    });
+}
+
+/// The watched variables of which each native node gets a copy of its own.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PrivateStatics {
+    /// Their paths.
+    pub names: Vec<String>,
+    /// Whether a restart resets the copy of the node, as on a real machine.
+    pub resets: bool,
+}
+
+/// What a world knows about the watched variables.
+pub(crate) struct NativeStatics {
+    /// The variables that had changed when a native node restarted.
+    pub(crate) survivors: BTreeSet<&'static str>,
+    copies: Option<Copies>,
+}
+
+struct Copies {
+    variables: Vec<&'static Variable>,
+    resets: bool,
+    /// The node whose values are in place.
+    active: NodeId,
+    /// The values of the others. A node that is missing has the first ones.
+    values: BTreeMap<NodeId, Vec<Vec<u8>>>,
+}
+
+impl NativeStatics {
+    pub(crate) const fn new() -> Self {
+        Self { survivors: BTreeSet::new(), copies: None }
+    }
+
+    pub(crate) fn make_private(&mut self, private: &PrivateStatics) {
+        let variables = watched().filter(|it| private.names.iter().any(|name| name == it.name)).collect();
+        self.copies = Some(Copies {
+            variables,
+            resets: private.resets,
+            active: NodeId::WORLD,
+            values: BTreeMap::new(),
+        });
+    }
+}
+
+fn watched() -> impl Iterator<Item = &'static Variable> {
+    WATCHED.get().into_iter().flatten()
+}
+
+impl Copies {
+    /// Puts the values of `node` in place. Returns the node whose values were there.
+    fn switch_to(&mut self, node: NodeId) -> NodeId {
+        self.values.insert(self.active, self.variables.iter().map(|it| it.value().to_vec()).collect());
+        let values = self.values.get(&node);
+        for (index, variable) in self.variables.iter().enumerate() {
+            let value = values.map_or(&variable.first, |values| &values[index]);
+            // SAFETY: the variable is writable and has this size, and no other thread runs. A reference that one node has
+            // passed to another may now see a value that it does not expect, so only a fork has copies.
+            unsafe {
+                std::ptr::copy_nonoverlapping(value.as_ptr(), variable.address as *mut u8, value.len())
+            };
+        }
+        std::mem::replace(&mut self.active, node)
+    }
+}
+
+/// Keeps the values of a node in place until it is dropped, which a panic does too.
+pub(crate) struct StaticsInPlace {
+    previous: NodeId,
+}
+
+impl Drop for StaticsInPlace {
+    fn drop(&mut self) {
+        with_world(|world| world.native_statics.copies.as_mut().map(|it| it.switch_to(self.previous)));
+    }
+}
+
+impl WorldState {
+    fn is_native(&self, node: NodeId) -> bool {
+        let state = &self.nodes[node.index()];
+        node != NodeId::WORLD && !state.observed.is_linked && state.executable.is_none()
+    }
+
+    /// Notes what survives the start of a node. If nodes have copies, puts that of this one in place for its factory.
+    pub(crate) fn start_statics(&mut self, node: NodeId) -> Option<StaticsInPlace> {
+        if !self.is_native(node) {
+            return None;
+        }
+        let Some(copies) = &mut self.native_statics.copies else {
+            if self.nodes[node.index()].starts > 1 {
+                self.native_statics
+                    .survivors
+                    .extend(watched().filter(|it| it.has_changed()).map(|it| it.name));
+            }
+            return None;
+        };
+        // The node may be restarting itself, so its values must first leave their place.
+        let previous = copies.switch_to(NodeId::WORLD);
+        if copies.resets {
+            copies.values.remove(&node);
+        }
+        copies.switch_to(node);
+        Some(StaticsInPlace { previous })
+    }
+
+    /// Makes a task run with the copies of its node, if nodes have any.
+    #[inline]
+    pub(crate) fn with_statics(&self, node: NodeId, task: Pin<Box<dyn Runnable>>) -> Pin<Box<dyn Runnable>> {
+        if self.native_statics.copies.is_some() { Box::pin(TaskWithCopies { node, task }) } else { task }
+    }
+}
+
+struct TaskWithCopies {
+    node: NodeId,
+    task: Pin<Box<dyn Runnable>>,
+}
+
+impl Future for TaskWithCopies {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        // A node is marked as a linked process only after its first task was spawned.
+        if !with_world(|world| world.is_native(self.node)) {
+            return self.task.as_mut().poll(cx);
+        }
+        CONTEXT.with(statics::restore);
+        let previous = with_world(|world| Some(world.native_statics.copies.as_mut()?.switch_to(self.node)));
+        let _in_place = previous.map(|previous| StaticsInPlace { previous });
+        self.task.as_mut().poll(cx)
+    }
+}
+
+impl Runnable for TaskWithCopies {
+    fn take_output(mut self: Pin<&mut Self>, slot: &mut dyn Any) -> Result<(), JoinError> {
+        self.task.as_mut().take_output(slot)
+    }
+
+    fn cancel(mut self: Pin<&mut Self>) -> bool {
+        self.task.as_mut().cancel()
+    }
+
+    fn swaps_statics(&self) -> bool {
+        self.task.swaps_statics()
+    }
+}
