@@ -1,5 +1,6 @@
 //! Static variables that native nodes change.
 #![expect(clippy::disallowed_types, reason = "no lock is held across a step")]
+#![expect(clippy::disallowed_methods, reason = "one node needs threads")]
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

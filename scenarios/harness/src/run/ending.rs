@@ -69,7 +69,6 @@ impl EndedRun<'_> {
         stuck_node.inspect(|node| node.take_blame_for_limit(&mut failures));
         collected.facts.ended_at = self.world.now;
         collected.examination.suspicions.clients = collected.facts.client_roles();
-        let extent = self.extent();
         let exercised = exercised::of(context, &collected.facts, &activity, serial_nodes);
         // A Rust story without servers, such as a test of threads, may have nothing for a fault to strike.
         let lacks_faults = activity.faults.is_empty()
@@ -77,7 +76,7 @@ impl EndedRun<'_> {
             && !collected.facts.wants_no_faults
             && !context.is_rehearsal();
         let mut conclusion = verdict::conclude(RunRecord {
-            extent,
+            extent: self.extent(),
             evidence: std::mem::take(&mut collected.facts),
             activity,
             failures,

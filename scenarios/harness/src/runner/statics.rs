@@ -55,11 +55,8 @@ pub(super) fn lacks_reset(
 /// Names the variables in the result of a run that has failed with copies of them.
 pub(super) fn add_clue(result: &mut RunResult, statics: &PrivateStatics) {
     if result.verdict.is_failure() {
-        let what = format!(
-            "this fails because a restarted node loses its static variables, as on a real machine: {}",
-            statics.names.join(", ")
-        );
-        let since = "keep such state on the node's disk, or, if it belongs to the test, in a value that the node captures";
+        let what = format!("a restarted node loses its static variables: {}", statics.names.join(", "));
+        let since = "keep a node's state on its disk, and the test's in a value that the node captures";
         result.clues.insert(0, Clue { what, since: since.to_owned(), is_relevant: true });
     }
 }
