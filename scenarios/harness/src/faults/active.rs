@@ -10,11 +10,13 @@ use std::time::Duration;
 
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::fs::{Disk, FaultRule};
-use stormglass_sim::net::{Latency, LinkConfig};
+use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule, RuleId};
 use stormglass_sim::time::ClockFault;
 use stormglass_sim::{CrashPoint, Damage, NodeId, World};
 
+use super::stragglers::Stragglers;
 use super::topology::Topology;
+use crate::support::RandomStream;
 use crate::weather::{FaultRates, Kind, NetworkCut, Setting, disk_fault};
 
 /// A lasting effect of a fault. A link leads from the first node to the second.
@@ -265,6 +267,22 @@ pub(super) fn begin_rates(world: World, topology: &Topology, rates: &FaultRates)
             world.disk(server, |disk| disk.fault(FaultRule::new(disk_fault(fault.kind)).rate(fault.rate)));
         }
     }
+}
+
+/// Makes each broadcast to one group of replicas late for a minority of them, until `end_stragglers`.
+pub(super) fn delay_stragglers(world: World, topology: &Topology, delay: Duration) -> RuleId {
+    let salt = RandomStream::Weather("stragglers").open(world).next_u64();
+    let stragglers = RefCell::new(Stragglers::new(topology.pick_group(salt), salt));
+    let rule = Rule::new(Fate::Delay(delay));
+    world.rule(
+        rule.matching(move |message| {
+            !message.reply && stragglers.borrow_mut().is_late(message.from, message.to)
+        }),
+    )
+}
+
+pub(super) fn end_stragglers(world: World, rule: RuleId) {
+    world.remove_rule(rule);
 }
 
 /// Ends all faults, including those that the story has injected itself, so that recovery depends on the protocol alone.

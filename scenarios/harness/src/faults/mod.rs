@@ -29,6 +29,7 @@ mod replay_tests;
 pub(crate) mod shorten;
 pub(crate) mod state;
 mod step;
+mod stragglers;
 #[cfg(test)]
 mod tests;
 pub(crate) mod topology;

@@ -42,7 +42,7 @@ fn run(request: &RunRequest) -> RunResult {
 }
 
 fn scripts_replay(seeds: u64) {
-    for strategy in ["walk", "episodes", "events", "elections", "rotation", "catch-up"] {
+    for strategy in ["walk", "episodes", "events", "elections", "rotation", "catch-up", "races"] {
         let mut faults = 0;
         for seed in 0..seeds {
             let schedule: Schedule = ["random", "pos"][seed as usize % 2].parse().unwrap();

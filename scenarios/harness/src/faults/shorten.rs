@@ -35,6 +35,7 @@ impl Script {
             if rates.link.is_some() && !keeps() {
                 rates.link = None;
             }
+            rates.stragglers.take_if(|_| !keeps());
             rates.disks.retain(|_| keeps());
             rates.recoveries.retain(|_| keeps());
             rates.crash_points.retain(|_| keeps());

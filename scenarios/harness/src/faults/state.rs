@@ -158,6 +158,8 @@ pub(crate) struct WorkloadProgress {
     pub(crate) wants_writes: bool,
     /// Whether they should mostly read during this storm.
     pub(crate) wants_reads: bool,
+    /// Whether they should use one key without pauses during this storm.
+    pub(crate) wants_contention: bool,
     /// Whether the test has the check `progress`.
     pub(crate) is_checked: bool,
     /// Whether that check is waiting for a connected majority that has stopped serving. Faults must not change then.

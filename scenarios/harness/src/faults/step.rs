@@ -27,6 +27,9 @@ pub struct Script {
     pub(super) rates: FaultRates,
     /// Whether the workload should favour reads, to detect stale answers from an outdated server.
     pub(super) wants_reads: bool,
+    /// Whether the clients should use one key without pauses, so that their requests race.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) wants_contention: bool,
     /// The servers that get no faults in this seed.
     pub(crate) spared: Vec<String>,
     /// The index of the first server of the restart after the final reads, if there is one.

@@ -17,6 +17,12 @@ impl FaultPlan {
         if let Some(link) = &self.rates.link {
             lines.push(format!("links: {}", describe_link(link)));
         }
+        if let Some(delay) = self.rates.stragglers {
+            lines.push(format!(
+                "links: each broadcast reaches a minority of the replicas {} late",
+                span(delay)
+            ));
+        }
         for periodic in &self.periodic_faults {
             let mut line = format!("{}: {periodic}", plural(periodic.kind.name().noun));
             if periodic.kind == Kind::Partitions {

@@ -13,6 +13,9 @@ use super::{Kind, Weather};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FaultRates {
     pub(crate) link: Option<LinkConfig>,
+    /// The delay with which each message to all replicas reaches a minority of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) stragglers: Option<Duration>,
     pub(crate) disks: Vec<DiskRate>,
     /// For each kind of disk error, the share of the restarts in whose recovery it strikes once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -55,6 +58,7 @@ impl FaultRates {
     pub(crate) fn restrict(&mut self, weather: &Weather) {
         if !weather.has(Kind::Links) {
             self.link = None;
+            self.stragglers = None;
         }
         self.disks.retain(|rate| weather.has(rate.kind));
         self.recoveries.retain(|rate| weather.has(rate.kind));

@@ -43,6 +43,13 @@ impl LoadPattern {
             Bias { read_percent: weights.read_percent.or(Some(70)), keys: KeySpread::Hot, ..Bias::default() };
         Self { follows_faults: true, bias, ..Self::default() }
     }
+
+    /// Returns the load for a race on one key. Reads must outnumber writes, since the next write hides a lost one.
+    pub(super) fn for_races(weights: OpWeights) -> Self {
+        let bias =
+            Bias { read_percent: weights.read_percent.or(Some(70)), keys: KeySpread::One, ..Bias::default() };
+        Self { bias, ..Self::default() }
+    }
 }
 
 /// The schedule by which the load changes during one run.

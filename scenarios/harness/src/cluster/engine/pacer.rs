@@ -61,6 +61,8 @@ pub(super) struct IdleClient {
 struct LoadVariation {
     schedule: Option<LoadSchedule>,
     peaks: Option<LoadPeaks>,
+    /// The spikes that replace the peaks in a storm that wants contention.
+    racing_peaks: Option<LoadPeaks>,
 }
 
 pub(super) struct Pacer {
@@ -84,13 +86,15 @@ impl Pacer {
         self.idle.await_end().await;
         let (load, now) = (self.load(variation), self.now());
         let is_storm_over = self.stage.world().activity(|activity| activity.phase) == Phase::Calm;
-        let peaks =
-            if is_storm_over || load.is_silent || needs_restart { None } else { variation.peaks.as_ref() };
+        let faults = &self.stage.context().faults;
+        let racing_peaks = variation.racing_peaks.as_ref().filter(|_| faults.wants_contention());
+        let has_peaks = !(is_storm_over || load.is_silent || needs_restart);
+        let peaks = if has_peaks { racing_peaks.or(variation.peaks.as_ref()) } else { None };
         // A spike must not flood a server that refuses, nor leave a backlog that `progress` would take for an outage.
         let may_spike = was_answered && !pace.is_binding && self.plan.progress.is_none();
         let spikes = if may_spike { peaks } else { None };
-        let faults = &self.stage.context().faults;
-        if spikes.is_some_and(|spikes| spikes.take_spike(client, now, faults.wants_writes())) {
+        let is_spike_wanted = faults.wants_writes() || racing_peaks.is_some();
+        if spikes.is_some_and(|spikes| spikes.take_spike(client, now, is_spike_wanted)) {
             sleep(pause / SPIKE).await;
             return Some(Bias { keeps_server: true, ..load.bias });
         }
@@ -135,7 +139,16 @@ impl Pacer {
     fn draw_variation(&self, pace: Pace) -> LoadVariation {
         let during = self.now()..self.now() + self.plan.storm;
         let schedule = LoadSchedule::draw(self.stage.world(), during, self.plan.weights);
-        LoadVariation { schedule, peaks: self.draw_peaks(pace) }
+        LoadVariation { schedule, peaks: self.draw_peaks(pace), racing_peaks: self.racing_peaks() }
+    }
+
+    /// Returns the spikes of a dense load, unless the user has chosen the load.
+    fn racing_peaks(&self) -> Option<LoadPeaks> {
+        let chosen = self.stage.context().conditions.set_by_user(Dimension::Load);
+        if self.plan.weights.is_steady || chosen.is_some() {
+            return None;
+        }
+        LoadPeaks::of_condition(Condition::DenseLoad, self.now(), self.plan.storm, self.plan.spikes?)
     }
 
     /// Draws the peaks, which follow from the load that the seed draws among its conditions.
@@ -155,6 +168,8 @@ impl Pacer {
         let PhasePlan { weights, progress, .. } = self.plan;
         let load = if self.stage.context().faults.wants_reads() && !weights.is_steady {
             LoadPattern::for_stale_reads(weights)
+        } else if self.stage.context().faults.wants_contention() && !weights.is_steady {
+            LoadPattern::for_races(weights)
         } else {
             schedule.as_ref().map(|schedule| schedule.at(self.now())).unwrap_or_default()
         };

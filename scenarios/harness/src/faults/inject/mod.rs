@@ -194,11 +194,14 @@ impl Injector {
             scripts.push(Script { tracks: vec![Vec::new(); planners.len()], ..script.clone() });
         }
         self.shared.borrow_mut().progress.wants_reads = script.wants_reads;
+        self.shared.borrow_mut().progress.wants_contention = script.wants_contention;
         self.shared.borrow_mut().progress.stalled_for = Duration::ZERO;
         let this = Rc::new(self);
         this.note_faulty_links(script, Duration::MAX);
         let _event_counter = this.script_index.is_some().then(|| this.clone().count_events());
         active::begin_rates(this.world, &this.topology, &script.rates);
+        let stragglers =
+            script.rates.stragglers.map(|by| active::delay_stragglers(this.world, &this.topology, by));
         // Faults that may target the leader need samples of the traffic, from which it is guessed.
         let needs_traffic = this.script_index.is_some() || !planners.iter().all(|one| one.is_periodic());
         let tracks = planners.into_iter().enumerate().map(|(index, planner)| this.follow(index, planner));
@@ -208,10 +211,12 @@ impl Injector {
         } else {
             storm.await;
         }
+        stragglers.inspect(|rule| active::end_stragglers(this.world, *rule));
         active::end_all(this.world, &this.topology, &this.active);
         // The last messages of the storm may still be in flight, and hold up their connections.
         this.note_faulty_links(script, this.world.now() + LATE);
         this.shared.borrow_mut().progress.wants_reads = false;
+        this.shared.borrow_mut().progress.wants_contention = false;
         this.restart_after_storm().await;
     }
 

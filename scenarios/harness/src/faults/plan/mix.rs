@@ -22,19 +22,21 @@ pub(super) enum Strategy {
     Rotation,
     /// A walk in which servers fall far behind, and are struck while they catch up.
     CatchUp,
+    /// Clients contend for one key, while messages overtake each other and servers restart at once.
+    Races,
 }
 
 /// The strategies in the order of their declaration, which all arrays of this file follow.
-const STRATEGIES: [Strategy; 6] = {
+const STRATEGIES: [Strategy; 7] = {
     use Strategy::*;
-    [Walk, Episodes, Events, Elections, Rotation, CatchUp]
+    [Walk, Episodes, Events, Elections, Rotation, CatchUp, Races]
 };
-const NAMES: [&str; 6] = ["walk", "episodes", "events", "elections", "rotation", "catch-up"];
+const NAMES: [&str; 7] = ["walk", "episodes", "events", "elections", "rotation", "catch-up", "races"];
 
-/// The default weights for three or more replicas with generated operations.
-const WEIGHTS: [u64; 6] = [135, 0, 0, 5, 50, 10];
+/// The default weights for three or more replicas with generated operations. `races.rs` draws its own share.
+const WEIGHTS: [u64; 7] = [135, 0, 0, 5, 50, 10, 0];
 /// The default weights for all other stories.
-const OTHER_WEIGHTS: [u64; 6] = [15, 20, 20, 5, 30, 10];
+const OTHER_WEIGHTS: [u64; 7] = [15, 20, 20, 5, 30, 10, 0];
 const MAX_WEIGHT: u64 = 1000;
 
 const FINAL_RESTART: &str = "final-restart";
@@ -51,19 +53,19 @@ impl Strategy {
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct StrategyMix {
     /// The weights that the user has set.
-    weights: [Option<u64>; 6],
+    weights: [Option<u64>; 7],
     /// The percentage of seeds that restart all servers after the final reads, and then read again.
     pub(crate) final_restart: u64,
 }
 
 impl Default for StrategyMix {
     fn default() -> Self {
-        Self { weights: [None; 6], final_restart: 50 }
+        Self { weights: [None; 7], final_restart: 50 }
     }
 }
 
 impl StrategyMix {
-    fn all_weights(&self) -> [u64; 6] {
+    fn all_weights(&self) -> [u64; 7] {
         std::array::from_fn(|index| self.weights[index].unwrap_or(WEIGHTS[index]))
     }
 
@@ -78,7 +80,7 @@ impl StrategyMix {
 
     /// Returns whether the user has set any weight.
     pub(crate) fn is_chosen(&self) -> bool {
-        self.weights != [None; 6]
+        self.weights != [None; 7]
     }
 
     pub(super) fn has_weight_for(&self, strategy: Strategy) -> bool {
@@ -111,11 +113,11 @@ impl FromStr for StrategyMix {
                 }
             }
         }
-        if mix.all_weights() == [0; 6] {
+        if mix.all_weights() == [0; 7] {
             // Ruling out all other strategies leaves the episodes.
             mix.weights[Strategy::Episodes as usize].get_or_insert(1);
         }
-        if mix.all_weights() == [0; 6] {
+        if mix.all_weights() == [0; 7] {
             return Err("at least one strategy needs a weight above 0".to_owned());
         }
         Ok(mix)
@@ -169,7 +171,7 @@ mod tests {
                 (0..500).map(|it| mix.draw(&mut SmallRng(it), has_quorum).name()),
             )
         };
-        assert_eq!(drawn("mixed", false), NAMES.into());
+        assert!(NAMES.iter().all(|name| drawn("mixed", false).contains(name) == (*name != "races")));
         assert_eq!(drawn("mixed", true), ["catch-up", "elections", "rotation", "walk"].into());
         assert!(!drawn("episodes=0", false).contains("episodes"));
         assert_eq!(drawn("walk=0,rotation=0,elections=0,catch-up=0", true), ["episodes"].into());

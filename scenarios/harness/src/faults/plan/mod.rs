@@ -10,6 +10,7 @@ mod episodes;
 mod events;
 pub(crate) mod mix;
 mod periodic;
+mod races;
 mod rare;
 mod reconnection;
 pub(crate) mod repeat;

@@ -6,12 +6,12 @@ use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 
-use super::mix::Strategy::{self, CatchUp, Elections, Episodes, Events, Rotation, Walk};
+use super::mix::Strategy::{self, CatchUp, Elections, Episodes, Events, Races, Rotation, Walk};
 use super::mix::StrategyMix;
 use super::timeline::{TimedFault, Timeline};
 use super::walk::WalkPlanner;
 use super::{
-    LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, reconnection, rotation,
+    LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, races, reconnection, rotation,
 };
 use crate::faults::planner::Planner;
 use crate::support::{RandomStream, SmallRng};
@@ -34,6 +34,9 @@ impl StormPlan {
         let wanted = mix.draw(rng, inputs.has_workload && !inputs.topology.quorum_groups().is_empty());
         let unmet_need = unmet_need(wanted, inputs);
         let strategy = if unmet_need.is_some() { Events } else { wanted };
+        if strategy == Races || !mix.is_chosen() && races::is_drawn(inputs) {
+            return Self::with_races(inputs, rng);
+        }
         let mut inputs = *inputs;
         if matches!(strategy, Events | Rotation | Elections) && rng.percent(30) {
             inputs.weather = without_restarts(inputs.weather);
@@ -76,7 +79,7 @@ fn draw_planners(
         timed.retain(|strike| is_rare_elsewhere(strike.fault.kind));
     }
     match strategy {
-        Episodes => {}
+        Episodes | Races => {}
         Events => planners = events::draw(inputs, times, rng),
         Rotation => {
             let turns = rotation::draw(inputs, times, rng);
@@ -108,6 +111,7 @@ fn unmet_need(strategy: Strategy, inputs: &PlanInputs<'_>) -> Option<&'static st
     match strategy {
         Episodes | Events => None,
         _ if weather.every_kind => Some("a weather without `every_kind`"),
+        Races => races::unmet_need(inputs),
         Walk if servers == 0 => Some("a server"),
         CatchUp if servers < 2 => Some("two servers"),
         Rotation | Elections if servers < 3 => Some("three servers"),

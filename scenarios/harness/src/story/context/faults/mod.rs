@@ -158,6 +158,11 @@ impl FaultControl {
         self.storm.borrow().progress.wants_reads
     }
 
+    /// Returns whether generated workloads should use one key without pauses during this storm.
+    pub(crate) fn wants_contention(&self) -> bool {
+        self.storm.borrow().progress.wants_contention
+    }
+
     /// Keeps the faults as they are until `unfreeze`, while a test waits to see whether the cluster makes progress
     /// under them. Adds `interval` to the time for which this storm was frozen.
     pub(crate) fn freeze(&self, interval: Duration) {
