@@ -28,6 +28,7 @@ mod panic_hooks;
 mod parallel;
 mod passing;
 mod planner;
+mod races;
 mod reconnection;
 mod recovery;
 mod reports;
