@@ -42,6 +42,21 @@ fn find(folder: &Path, bug: &str) -> PathBuf {
 }
 
 #[test]
+fn every_command_withdraws_a_fix_when_it_sees_the_bug_again() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, file) = (folder.path(), find(folder.path(), "BUG=2"));
+    // Only a seed of this campaign fails, and none of the similar runs.
+    let fuzz = "BUG=1000003 HIDDEN=1 stormglass fuzz story/fixes/has_a_rare_bug --from 1000003 --seeds 1 --corpus stormglass-corpus";
+    for command in [vec!["BUG=2", "stormglass", "replay", file.to_str().unwrap()], fuzz.split(' ').collect()]
+    {
+        test(folder, &[]).has(0, &["not seen in"]);
+        assert!(file.with_extension("fix").exists());
+        run(folder, &command).has(1, &["the bug"]);
+        assert!(!file.with_extension("fix").exists(), "{command:?}");
+    }
+}
+
+#[test]
 fn a_verified_fix_costs_a_few_runs_until_the_bug_is_back() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, LazyLock, Mutex, OnceLock};
+use std::sync::{Arc, LazyLock, Mutex, Once, OnceLock};
 use std::time::Duration;
 
 use stormglass::cluster::Workload;
@@ -164,6 +164,38 @@ async fn a_node_may_have_lazy_values_statistics_and_logs(stage: Stage) {
         TERMS[0]
     };
     assert_eq!(terms_of_starts(&stage, start).await, [7; 3]);
+}
+
+#[story(seeds = 2)]
+async fn a_node_may_set_up_a_dependency_once(stage: Stage) {
+    static SETUP: Once = Once::new();
+    // Like a logger, this is not reset with the variable that guards it.
+    let global = Arc::new(OnceLock::new());
+    let server = stage.world().node("server", move || {
+        SETUP.call_once(|| global.set(()).unwrap());
+        std::future::pending::<()>()
+    });
+    sleep(SECOND).await;
+    stage.world().crash(server);
+    stage.world().restart(server);
+    sleep(SECOND).await;
+}
+
+#[story(seeds = 1, from = 1, shrink = "1s")]
+#[ignore = "part of other tests"]
+async fn forgets_early_in_a_long_run(stage: Stage) {
+    static TERM: AtomicU64 = AtomicU64::new(0);
+    expect_new_terms(stage, || TERM.fetch_add(1, Relaxed)).await;
+    for _ in 0..20_000 {
+        sleep(SECOND / 1000).await;
+    }
+}
+
+#[test]
+fn a_failure_repeats_although_the_run_with_shared_statics_is_much_longer() {
+    let folder = tempfile::tempdir().unwrap();
+    let ran = run(folder.path(), &["--ignored", "forgets_early_in_a_long_run"]).has(101, &["shrunk to:"]);
+    assert!(!ran.text.contains("does not repeat"), "{}", ran.text);
 }
 
 #[test]

@@ -19,7 +19,7 @@ use crate::support::{CommandError, counted, print_wrapped_note};
 #[derive(Default)]
 pub(super) struct Corpus {
     folder: PathBuf,
-    findings: Vec<(PathBuf, SavedRun)>,
+    pub(super) findings: Vec<(PathBuf, SavedRun)>,
     /// The number of findings whose story this program does not have.
     without_story: usize,
     /// The number of findings of planted bugs, which are expected to fail.

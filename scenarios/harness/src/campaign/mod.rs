@@ -95,6 +95,8 @@ pub(crate) struct Campaign {
     command: Option<serde_json::Value>,
     /// The findings that run before the campaign's own seeds.
     corpus: Option<Corpus>,
+    /// The findings of the corpus, once it has run. A seed may show that one of them is not fixed after all.
+    corpus_findings: Vec<(PathBuf, SavedRun)>,
     folder: PathBuf,
     state_file: PathBuf,
     is_resumed: bool,

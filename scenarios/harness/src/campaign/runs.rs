@@ -52,6 +52,7 @@ impl Campaign {
                 corpus.has_orphan || corpus.undecided_stories.contains(&tally.story);
         }
         self.state.corpus_skipped = corpus.unverified;
+        self.corpus_findings = corpus.findings;
         self.state.cpu_ms = cpu_ms();
         self.state.corpus = None;
         Ok(Some(summary))
@@ -237,6 +238,9 @@ impl Campaign {
     ) -> Result<(), CommandError> {
         let known = outcome.failures.iter().filter(|failure| outcome.rules.knows(failure)).count();
         let has_unknown = known < outcome.failures.len();
+        for (path, finding) in self.corpus_findings.iter().filter(|(_, kept)| kept.story == outcome.story) {
+            super::FixRecord::withdraw_if_back(finding, path, &outcome);
+        }
         let path = (!outcome.failures.is_empty() && self.lock.is_some())
             .then(|| SavedRun::new(outcome.clone(), request.overrides.clone()).path_in(&self.folder));
         // A replay by seed alone may stop at the known failure and miss the others, so refer to the finding.

@@ -15,7 +15,7 @@ use super::single_run::{
     OutcomeAndTrace, replace_trace, run_with_logs, run_with_plain_trace, run_with_trace,
 };
 use super::subject::{InputSource, RunArgs, SelectedRun};
-use crate::campaign::{Limits, RunRequest, SavedRun, Workers, has_same_simulator, unused_streams};
+use crate::campaign::{FixRecord, Limits, RunRequest, SavedRun, Workers, has_same_simulator, unused_streams};
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report::titles;
 use crate::run::inputs::changes::files_read_from_host;
@@ -87,6 +87,10 @@ impl ReplayCommand {
         self.pcap.iter().try_for_each(|path| super::pcap::write(path, trace))?;
         let run_arguments = self.run.arguments_to_repeat(stories, file.is_some(), outcome, limits);
 
+        // With the recorded programs, the failure is expected.
+        if let Some((path, finding)) = file.as_ref().filter(|_| source.recording.is_none()) {
+            FixRecord::withdraw_if_back(finding, path, outcome);
+        }
         let replayed =
             file.as_ref().map(|(path, finding)| ReplayedFinding { path, finding, source, outcome });
         let mut verification = None;

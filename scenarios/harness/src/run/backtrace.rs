@@ -11,11 +11,20 @@ const MAX_SHOWN_LINES: usize = 120;
 /// Returns whether a run captures backtraces. Capturing one takes longer than most runs, so a test does it
 /// only when it repeats a failure with a trace.
 pub(super) fn is_captured(story: &Story, request: &RunRequest) -> bool {
-    request.captures_stacks || story.rules.is_test && request.trace.is_some() && is_requested()
+    request.captures_stacks
+        || request.resets_one_static()
+        || story.rules.is_test && request.trace.is_some() && is_requested()
 }
 
 fn is_requested() -> bool {
     std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0")
+}
+
+/// Returns whether a panic has come from the function that initialises a `Once` or a lazy value.
+pub(super) fn has_panic_in_initialiser(findings: &[Finding]) -> bool {
+    let panics = findings.iter().filter(|finding| finding.kind == FindingKind::Panic);
+    let mut backtraces = panics.filter_map(|panic| panic.backtrace.as_deref());
+    backtraces.any(|frames| frames.contains("sync::once::") || frames.contains("once_cell::"))
 }
 
 /// Appends the backtrace to the witness of a run that has failed with a panic.

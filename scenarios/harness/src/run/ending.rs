@@ -113,7 +113,14 @@ impl EndedRun<'_> {
         }
         trace_end::add_dispute(request, &mut outcome, self.world.trace.as_mut(), dispute);
         let (costs, lacks_places) = (CpuCosts::of(&executables.usage), deadlocks.lacks_places);
-        let attempt = RunAttempt { costs, lacks_places, survivors, ..unsupported::explain(outcome).into() };
+        let has_panic_in_initialiser = backtrace::has_panic_in_initialiser(&self.world.findings);
+        let attempt = RunAttempt {
+            costs,
+            lacks_places,
+            survivors,
+            has_panic_in_initialiser,
+            ..unsupported::explain(outcome).into()
+        };
         CompletedRun { attempt, trace: self.world.trace, history }
     }
 

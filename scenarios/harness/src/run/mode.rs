@@ -117,12 +117,22 @@ pub(crate) struct RunAttempt {
     /// The static variables that had changed when a native node restarted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) survivors: Vec<String>,
+    /// Whether the initialiser of a `Once` or a lazy value has panicked. Only a run with backtraces can tell.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_panic_in_initialiser: bool,
     #[serde(default, skip_serializing_if = "CpuCosts::is_empty")]
     pub(crate) costs: CpuCosts,
 }
 
 impl From<RunResult> for RunAttempt {
     fn from(result: RunResult) -> Self {
-        Self { result, need: None, lacks_places: false, survivors: Vec::new(), costs: CpuCosts::default() }
+        Self {
+            result,
+            need: None,
+            lacks_places: false,
+            survivors: Vec::new(),
+            has_panic_in_initialiser: false,
+            costs: CpuCosts::default(),
+        }
     }
 }

@@ -132,6 +132,11 @@ pub struct RunRequest {
 }
 
 impl RunRequest {
+    /// Returns whether this is the experiment that shows what the reset of one static variable does.
+    pub(crate) fn resets_one_static(&self) -> bool {
+        self.is_experiment && self.private_statics.as_ref().is_some_and(|it| it.resets && it.names.len() == 1)
+    }
+
     #[doc(hidden)]
     pub fn new(story: &str, seed: u64, bug: Option<&str>) -> Self {
         Self { story: story.into(), seed, bug: bug.map(str::to_owned), ..Self::default() }

@@ -53,7 +53,7 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
             Some(Need::Fork) => Mode::Fork,
             Some(Need::Threads) => Mode::Threads,
             Some(Need::MaybeRuntime) if lacks_runtime(host, story, request, &result) => Mode::Threads,
-            None if result.verdict == Verdict::Holds
+            None if statics::has_passed(request, &result)
                 && statics::lacks_reset(request, &survivors, |it| {
                     host.attempt(story, it, mode.in_fork())
                 }) =>

@@ -21,6 +21,37 @@ pub(super) fn watch() {
     watch_statics(&Vec::from_iter(own.into_iter().filter(is_under_test)));
 }
 
+/// Returns whether a run has had no failure, up to its end or to the event at which `shrink` gives it up.
+pub(super) fn has_passed(request: &RunRequest, result: &RunResult) -> bool {
+    result.verdict == Verdict::Holds || request.max_events.is_some_and(|max| result.events >= max)
+}
+
+/// The result of an experiment.
+#[derive(PartialEq)]
+enum Experiment {
+    Passes,
+    Fails,
+    /// An initialiser has run again, and panicked. It sets up something that the reset does not cover, such as a logger.
+    InitialisesTwice,
+    Unclear,
+}
+
+impl Experiment {
+    fn of(request: &RunRequest, attempt: &RunAttempt) -> Experiment {
+        let RunAttempt { result, need, .. } = attempt;
+        match result.verdict {
+            // A run without a digest has lost its process, which a reference to the copy of another node can cause.
+            _ if result.digest.is_none() || !matches!(need, None | Some(Need::MaybeRuntime)) => {
+                Experiment::Unclear
+            }
+            _ if attempt.has_panic_in_initialiser => Experiment::InitialisesTwice,
+            _ if has_passed(request, result) => Experiment::Passes,
+            Verdict::Safety | Verdict::Liveness => Experiment::Fails,
+            _ => Experiment::Unclear,
+        }
+    }
+}
+
 /// Returns whether a run has passed only because some of the `survivors` were not reset. If so, `request` gains their
 /// reset. `attempt` must use a fork.
 pub(super) fn lacks_reset(
@@ -31,23 +62,24 @@ pub(super) fn lacks_reset(
     if survivors.is_empty() || request.rehearsal.is_some() {
         return false;
     }
-    let mut verdict = |names: &[String], resets| {
+    let mut experiment = |names: &[String], resets| {
         let private_statics = Some(PrivateStatics { names: names.to_vec(), resets });
         let request = RunRequest { private_statics, is_experiment: true, ..request.without_files() };
-        let RunAttempt { result, need, .. } = attempt(&request)?;
-        // A run without a digest has lost its process, which a reference to the copy of another node can cause.
-        let is_valid = result.digest.is_some() && matches!(need, None | Some(Need::MaybeRuntime));
-        is_valid.then_some(result.verdict)
+        attempt(&request).map_or(Experiment::Unclear, |attempt| Experiment::of(&request, &attempt))
     };
-    let fails = |verdict| matches!(verdict, Some(Verdict::Safety | Verdict::Liveness));
-    if verdict(survivors, true) == Some(Verdict::Holds) {
+    if experiment(survivors, true) == Experiment::Passes {
         return false;
     }
     // If a control fails, the test shares this variable on purpose.
     let mut names = survivors.to_vec();
-    names.retain(|name| verdict(std::slice::from_ref(name), false) == Some(Verdict::Holds));
-    let is_needed =
-        !names.is_empty() && verdict(&names, false) == Some(Verdict::Holds) && fails(verdict(&names, true));
+    names.retain(|name| {
+        let name = std::slice::from_ref(name);
+        experiment(name, false) == Experiment::Passes
+            && experiment(name, true) != Experiment::InitialisesTwice
+    });
+    let is_needed = !names.is_empty()
+        && experiment(&names, false) == Experiment::Passes
+        && experiment(&names, true) == Experiment::Fails;
     request.private_statics = is_needed.then_some(PrivateStatics { names, resets: true });
     is_needed
 }

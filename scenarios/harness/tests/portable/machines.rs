@@ -1,6 +1,8 @@
 //! Tests clusters of state machines, with a leader that never changes and has a planted bug for each rule.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass::cluster::{Cluster, Input, KvOp, Machines, OpError, Request, Workload};
@@ -8,6 +10,7 @@ use stormglass::{Stage, story};
 
 use crate::{Project, assert_has};
 
+type LatestBeats = Rc<RefCell<BTreeMap<u64, (usize, u64)>>>;
 type Io = stormglass::cluster::Io<Message, Record>;
 
 #[derive(Clone, Debug)]
@@ -38,14 +41,15 @@ struct Replica {
     start: usize,
     log: Vec<Request>,
     beats: u64,
-    latest_beat: (usize, u64),
+    /// The latest beat that each machine has got in any of its starts.
+    latest_beats: LatestBeats,
     unflushed: u32,
 }
 
 impl Replica {
-    fn start(io: &mut Io, bug: &str) -> Replica {
+    fn start(io: &mut Io, bug: &str, latest_beats: LatestBeats) -> Replica {
         let (bug, id, log) = (bug.to_owned(), io.id(), Vec::new());
-        let mut replica = Replica { bug, id, start: 0, log, beats: 0, latest_beat: (0, 0), unflushed: 0 };
+        let mut replica = Replica { bug, id, start: 0, log, beats: 0, latest_beats, unflushed: 0 };
         let saved = io.saved();
         let is_torn = id == 1 && matches!(saved.last(), Some(Record::Entry(_)));
         assert!(!(is_torn && replica.bug == "expects-no-tear"), "an entry has no seal");
@@ -82,8 +86,8 @@ impl Replica {
             }
             Input::Message(_, Message::Beat { start, number }) => {
                 assert!(self.unflushed == 1 || self.bug != "expects-one-input", "a batch has two inputs");
-                let latest = std::mem::replace(&mut self.latest_beat, (start, number));
-                assert!(latest < (start, number), "a message is late");
+                let latest = self.latest_beats.borrow_mut().insert(self.id, (start, number));
+                assert!(latest < Some((start, number)), "a message is late");
                 io.send(1, Message::Length(self.log.len()));
             }
             Input::Message(from, Message::Length(length)) => {
@@ -118,7 +122,9 @@ impl Replica {
 
 fn cluster(stage: &Stage) -> Cluster<Machines<Replica, Message, Record, KvOp, Option<String>>> {
     let bug = stage.bug().unwrap_or_default().to_owned();
-    let cluster = stage.cluster().machines("n", 3, move |io| Replica::start(io, &bug), Replica::handle);
+    let beats = LatestBeats::default();
+    let cluster =
+        stage.cluster().machines("n", 3, move |io| Replica::start(io, &bug, beats.clone()), Replica::handle);
     cluster.flush(|replica, _| replica.unflushed = 0)
 }
 
@@ -145,7 +151,10 @@ async fn one_log(stage: Stage) {
         .always("no replica lags", lags_little)
         .converges(|replica| (replica.log.len(), (replica.bug == "never-converges").then_some(replica.id)))
         .setup(|replica, _| if replica.beats > 2 { Ok(()) } else { Err(OpError::Refused) })
-        .action("seal", |_, io| Ok(io.save(Record::Seal)))
+        .action("seal", |_, io| {
+            io.save(Record::Seal);
+            Ok(())
+        })
         .run(Workload::kv())
         .await;
 }

@@ -77,7 +77,7 @@ impl Cluster {
             start: Box::new(start),
             handle: Box::new(handle),
             flush: RefCell::new(Box::new(|_, _| ())),
-            batch: self.stage.setting("batch", BATCHES),
+            batch: self.stage.setting("machines.batch", BATCHES),
             keeps_order: Cell::new(false),
             checks: Checks::new(&self.stage),
             places: (0..count).map(|_| Place::default()).collect(),
@@ -105,7 +105,7 @@ where
     Reply: Debug + 'static,
 {
     /// Sets the function that takes the outputs of a library that collects them. It is called after `start`, and after
-    /// each batch of inputs. The seed draws how many of the waiting inputs a batch has at most: the setting `batch`.
+    /// each batch of inputs. The seed draws how many of the waiting inputs a batch has at most: the setting `machines.batch`.
     pub fn flush(self, flush: impl Fn(&mut M, &mut Io<Message, Record, Op, Reply>) + 'static) -> Self {
         drop(self.access.0.flush.replace(Box::new(flush)));
         self

@@ -51,11 +51,13 @@ impl rpc::Request for Ask {
 pub(super) struct Place<M, Io> {
     machine: RefCell<Option<M>>,
     jobs: RefCell<Option<mpsc::UnboundedSender<Job<M, Io>>>>,
+    /// The number of the latest message from each machine. It outlives a crash, as no connection delivers older ones after it.
+    latest: RefCell<BTreeMap<u64, usize>>,
 }
 
 impl<M, Io> Default for Place<M, Io> {
     fn default() -> Self {
-        Place { machine: RefCell::default(), jobs: RefCell::default() }
+        Place { machine: RefCell::default(), jobs: RefCell::default(), latest: RefCell::default() }
     }
 }
 
@@ -136,7 +138,6 @@ where
             jobs,
             alarm: sleep(Duration::ZERO),
             calls: BTreeMap::new(),
-            latest: BTreeMap::new(),
         };
         let _leave = Leave(&place.machine);
         place.machine.replace(Some((self.start)(&mut node.io)));
@@ -160,8 +161,6 @@ struct MachineNode<'a, M, Message, Record, Op, Reply> {
     alarm: Sleep,
     /// The requests whose clients may still wait.
     calls: BTreeMap<Request, rpc::Call<Ask>>,
-    /// The number of the latest message from each machine.
-    latest: BTreeMap<u64, usize>,
 }
 
 impl<M, Message, Record, Op, Reply> MachineNode<'_, M, Message, Record, Op, Reply>
@@ -205,10 +204,10 @@ where
             ready!(pin!(self.peers.recv_from(&mut bytes)).poll(cx))?;
             let Some(number) = number_in(&bytes) else { continue };
             let (from, message) = self.shared.messages.with(number, |sent| sent.clone());
-            if self.shared.keeps_order.get() && self.latest.get(&from) >= Some(&number) {
+            if self.shared.keeps_order.get() && self.place.latest.borrow().get(&from) >= Some(&number) {
                 continue;
             }
-            self.latest.insert(from, number);
+            self.place.latest.borrow_mut().insert(from, number);
             return Poll::Ready(Ok(Input::Message(from, message)));
         }
     }

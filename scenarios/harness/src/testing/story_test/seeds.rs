@@ -51,9 +51,9 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     // A finding that no longer fails although this same build saved it, with the likely cause.
     let mut unexplained = None;
     let replays = pool.run_all(corpus.iter().map(|kept| kept.finding.request()).collect())?;
+    replays.iter().for_each(|outcome| withdraw_fixes(&corpus, outcome));
     for (kept @ CorpusFinding { path, finding }, outcome) in corpus.iter().zip(replays) {
         if fails_test(&outcome) {
-            withdraw_fixes(&corpus, &outcome);
             let failure = FailedRun { request: finding.request(), outcome, kept: Some(kept.clone()) };
             return Ok(TestResult::Fails(Box::new(failure)));
         }
