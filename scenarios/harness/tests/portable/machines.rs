@@ -166,30 +166,30 @@ fn fuzz(options: &str, code: i32) -> String {
 
 #[test]
 fn correct_machines_pass() {
-    let output = fuzz("--seeds 48 -v", 0);
-    assert_has(&output, &["a machine leads", "seal"]);
+    let checks =
+        ["one leader (48 times)", "same entries (48 times)", "no replica lags (48 times)", "action seal: "];
+    assert_has(&fuzz("--seeds 48 -v", 0), &checks);
 }
 
 #[test]
 fn a_record_may_be_lost_or_torn_until_it_is_confirmed() {
-    assert_has(&fuzz("--seeds 300 --bug replies-early", 1), &["all machines commit the same entries"]);
-    assert_has(&fuzz("--seeds 300 --bug never-syncs", 1), &["all machines commit the same entries"]);
+    for bug in ["replies-early", "never-syncs"] {
+        assert_has(&fuzz(&format!("--seeds 300 --bug {bug}"), 1), &["VIOLATED: all machines commit"]);
+    }
     assert_has(&fuzz("--seeds 1000 --bug expects-no-tear", 1), &["an entry has no seal"]);
 }
 
 #[test]
 fn inputs_come_in_batches_and_out_of_order() {
-    assert_has(
-        &fuzz("--seeds 100 --bug expects-one-input", 1),
-        &["a batch has two inputs", "Beat { start: "],
-    );
+    let replay = ["stormglass", "replay", "portable/machines/one_log:1:expects-one-input"];
+    assert_has(&Project::new().run(&replay, 1), &["a batch has two inputs", "sends Beat"]);
     assert_has(&fuzz("--seeds 100 --bug expects-order", 1), &["a message is late"]);
 }
 
 #[test]
 fn each_invariant_fails_by_its_own_bug() {
     for (bug, text) in [
-        ("skips-reads", "commits None at index"),
+        ("skips-reads", "commits none at index"),
         ("two-leaders", "leads term 7, like"),
         ("expects-no-lag", "no replica lags: n3 is six entries behind"),
         ("never-converges", "Some(3)"),
