@@ -34,7 +34,7 @@ enum Command {
     #[command(hide = true)]
     ConfirmRun,
     /// Pack a finding with its programs and files for another host, or list a bundle
-    Bundle(bundle::Bundle),
+    Bundle(Box<bundle::Bundle>),
     /// Print a Compose file as Stormglass reads it, or list its unsupported settings
     Compose {
         /// The Compose file, or a story file that names one. Its images are not needed

@@ -87,12 +87,9 @@ impl ReplayCommand {
         self.pcap.iter().try_for_each(|path| super::pcap::write(path, trace))?;
         let run_arguments = self.run.arguments_to_repeat(stories, file.is_some(), outcome, limits);
 
-        // With the recorded programs, the failure is expected.
-        if let Some((path, finding)) = file.as_ref().filter(|_| source.recording.is_none()) {
-            FixRecord::withdraw_if_back(finding, path, outcome);
-        }
         let replayed =
             file.as_ref().map(|(path, finding)| ReplayedFinding { path, finding, source, outcome });
+        replayed.iter().for_each(ReplayedFinding::withdraw_fix_if_back);
         let mut verification = None;
         if let Some(replayed) = &replayed
             && self.search.is_wanted()
@@ -218,6 +215,13 @@ struct ReplayedFinding<'a> {
 }
 
 impl ReplayedFinding<'_> {
+    fn withdraw_fix_if_back(&self) {
+        // With the recorded programs, the failure is expected.
+        if self.source.recording.is_none() {
+            FixRecord::withdraw_if_back(self.finding, self.path, self.outcome);
+        }
+    }
+
     /// Returns whether the replay ran the host's executables. These may have changed, even if no change was detected.
     fn uses_host_programs(&self) -> bool {
         self.source.recording.is_none() && self.finding.profile() != StoryKind::Linked

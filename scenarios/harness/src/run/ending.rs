@@ -44,11 +44,9 @@ impl EndedRun<'_> {
         let excused_panics = context.describe_excused_panics(sim.excused_panics());
         let executables = sim.executables();
         evidence.note_executed(&executables.usage);
-        let activity = sim.activity();
-        let serial_nodes = sim.serial_nodes();
+        let (activity, serial_nodes) = (sim.activity(), sim.serial_nodes());
         let stuck_node = StuckNode::among(sim.repeated_lines());
-        let missing_points = sim.missing_points();
-        let survivors = sim.surviving_statics();
+        let (missing_points, survivors) = (sim.missing_points(), sim.surviving_statics());
         let costs = PhaseCosts::new(sim.phase_costs());
         let file_system = sim.file_system_relied_on();
         let story_kind = story.profile().of_run(!executables.usage.is_empty());
@@ -112,15 +110,10 @@ impl EndedRun<'_> {
             backtrace::append(&mut outcome, &self.world.findings);
         }
         trace_end::add_dispute(request, &mut outcome, self.world.trace.as_mut(), dispute);
-        let (costs, lacks_places) = (CpuCosts::of(&executables.usage), deadlocks.lacks_places);
-        let has_panic_in_initialiser = backtrace::has_panic_in_initialiser(&self.world.findings);
-        let attempt = RunAttempt {
-            costs,
-            lacks_places,
-            survivors,
-            has_panic_in_initialiser,
-            ..unsupported::explain(outcome).into()
-        };
+        let mut attempt = RunAttempt::from(unsupported::explain(outcome));
+        (attempt.costs, attempt.survivors) = (CpuCosts::of(&executables.usage), survivors);
+        attempt.lacks_places = deadlocks.lacks_places;
+        attempt.has_panic_in_initialiser = backtrace::has_panic_in_initialiser(&self.world.findings);
         CompletedRun { attempt, trace: self.world.trace, history }
     }
 

@@ -28,7 +28,7 @@ pub(super) fn has_passed(request: &RunRequest, result: &RunResult) -> bool {
 
 /// The result of an experiment.
 #[derive(PartialEq)]
-enum Experiment {
+enum ResetResult {
     Passes,
     Fails,
     /// An initialiser has run again, and panicked. It sets up something that the reset does not cover, such as a logger.
@@ -36,18 +36,18 @@ enum Experiment {
     Unclear,
 }
 
-impl Experiment {
-    fn of(request: &RunRequest, attempt: &RunAttempt) -> Experiment {
+impl ResetResult {
+    fn of(request: &RunRequest, attempt: &RunAttempt) -> ResetResult {
         let RunAttempt { result, need, .. } = attempt;
         match result.verdict {
             // A run without a digest has lost its process, which a reference to the copy of another node can cause.
             _ if result.digest.is_none() || !matches!(need, None | Some(Need::MaybeRuntime)) => {
-                Experiment::Unclear
+                ResetResult::Unclear
             }
-            _ if attempt.has_panic_in_initialiser => Experiment::InitialisesTwice,
-            _ if has_passed(request, result) => Experiment::Passes,
-            Verdict::Safety | Verdict::Liveness => Experiment::Fails,
-            _ => Experiment::Unclear,
+            _ if attempt.has_panic_in_initialiser => ResetResult::InitialisesTwice,
+            _ if has_passed(request, result) => ResetResult::Passes,
+            Verdict::Safety | Verdict::Liveness => ResetResult::Fails,
+            _ => ResetResult::Unclear,
         }
     }
 }
@@ -65,21 +65,21 @@ pub(super) fn lacks_reset(
     let mut experiment = |names: &[String], resets| {
         let private_statics = Some(PrivateStatics { names: names.to_vec(), resets });
         let request = RunRequest { private_statics, is_experiment: true, ..request.without_files() };
-        attempt(&request).map_or(Experiment::Unclear, |attempt| Experiment::of(&request, &attempt))
+        attempt(&request).map_or(ResetResult::Unclear, |attempt| ResetResult::of(&request, &attempt))
     };
-    if experiment(survivors, true) == Experiment::Passes {
+    if experiment(survivors, true) == ResetResult::Passes {
         return false;
     }
     // If a control fails, the test shares this variable on purpose.
     let mut names = survivors.to_vec();
     names.retain(|name| {
         let name = std::slice::from_ref(name);
-        experiment(name, false) == Experiment::Passes
-            && experiment(name, true) != Experiment::InitialisesTwice
+        experiment(name, false) == ResetResult::Passes
+            && experiment(name, true) != ResetResult::InitialisesTwice
     });
     let is_needed = !names.is_empty()
-        && experiment(&names, false) == Experiment::Passes
-        && experiment(&names, true) == Experiment::Fails;
+        && experiment(&names, false) == ResetResult::Passes
+        && experiment(&names, true) == ResetResult::Fails;
     request.private_statics = is_needed.then_some(PrivateStatics { names, resets: true });
     is_needed
 }

@@ -181,9 +181,17 @@ fn a_record_may_be_lost_or_torn_until_it_is_confirmed() {
 
 #[test]
 fn inputs_come_in_batches_and_out_of_order() {
-    let replay = ["stormglass", "replay", "portable/machines/one_log:1:expects-one-input"];
-    assert_has(&Project::new().run(&replay, 1), &["a batch has two inputs", "sends Beat"]);
+    assert_has(&fuzz("--seeds 100 --bug expects-one-input", 1), &["a batch has two inputs"]);
     assert_has(&fuzz("--seeds 100 --bug expects-order", 1), &["a message is late"]);
+}
+
+#[test]
+fn a_trace_has_messages_and_requests_as_text() {
+    let project = Project::new();
+    project.run(&["stormglass", "replay", "portable/machines/one_log:1", "--trace", "run.jsonl"], 0);
+    let trace = std::fs::read_to_string(project.0.path().join("run.jsonl")).unwrap();
+    assert!(trace.contains(r#""payload":"Beat { start: 0, number: 1 }""#));
+    assert!(trace.contains(r#""payload":"Get { key: "#) && trace.contains(r#""payload":"Refused""#));
 }
 
 #[test]

@@ -58,7 +58,7 @@ pub(super) enum Output<Message, Record, Reply> {
     Then(Box<dyn FnOnce()>),
 }
 
-pub(super) struct Timer {
+pub(super) struct PendingTimer {
     pub(super) at: Instant,
     pub(super) period: Option<Duration>,
 }
@@ -74,7 +74,7 @@ pub struct Io<Message, Record, Op = KvOp, Reply = Option<String>> {
     requests: Rc<Shelf<Asked<Op, Reply>>>,
     /// What [`apply`](Io::apply) has made of the log since this start.
     store: BTreeMap<String, String>,
-    pub(super) timers: BTreeMap<&'static str, Timer>,
+    pub(super) timers: BTreeMap<&'static str, PendingTimer>,
     pub(super) outputs: Vec<Output<Message, Record, Reply>>,
 }
 
@@ -96,7 +96,7 @@ impl<Message: Clone, Record: Clone, Op: Clone, Reply> Io<Message, Record, Op, Re
         }
     }
 
-    /// Returns the number of this machine.
+    /// Returns the number of the machine.
     pub fn id(&self) -> u64 {
         self.id
     }
@@ -140,7 +140,7 @@ impl<Message: Clone, Record: Clone, Op: Clone, Reply> Io<Message, Record, Op, Re
 
     /// Starts a timer on the machine's own clock, in place of any with this name.
     pub fn set_timer(&mut self, name: &'static str, after: Duration) {
-        self.timers.insert(name, Timer { at: Instant::now() + after, period: None });
+        self.timers.insert(name, PendingTimer { at: Instant::now() + after, period: None });
     }
 
     /// Starts a timer that repeats, in place of any with this name.
@@ -153,7 +153,7 @@ impl<Message: Clone, Record: Clone, Op: Clone, Reply> Io<Message, Record, Op, Re
             !period.is_zero(),
             "the period of a timer must not be zero, or virtual time would never pass"
         );
-        self.timers.insert(name, Timer { at: Instant::now() + period, period: Some(period) });
+        self.timers.insert(name, PendingTimer { at: Instant::now() + period, period: Some(period) });
     }
 
     /// Stops a timer, if it runs.
@@ -166,12 +166,12 @@ impl<Message: Clone, Record: Clone, Op: Clone, Reply> Io<Message, Record, Op, Re
         self.requests.with(request.0, |asked| asked.op.clone())
     }
 
-    /// Answers a request. This does nothing unless its client waits for this machine, so every replica may call it.
+    /// Answers a request. This does nothing on any machine but the one that its client has asked, so every replica may call it.
     pub fn reply(&mut self, request: Request, reply: Reply) {
         self.outputs.push(Output::Answer(request, Ok(reply)));
     }
 
-    /// Answers that a request will never have an effect, for example because this machine does not lead. Its client
+    /// Answers that a request will never have an effect, for example because the machine does not lead. Its client
     /// tries the next machine.
     pub fn refuse(&mut self, request: Request) {
         self.outputs.push(Output::Answer(request, Err(OpError::Refused)));

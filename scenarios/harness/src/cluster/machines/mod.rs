@@ -37,7 +37,7 @@ impl Cluster {
     /// use stormglass_harness::Stage;
     /// use stormglass_harness::cluster::{Input, Request, Workload};
     ///
-    /// // This machine has no peers, and saves each request.
+    /// // A single machine, which saves each request.
     /// type Io = stormglass_harness::cluster::Io<(), Request>;
     ///
     /// fn start(io: &mut Io) -> u64 {

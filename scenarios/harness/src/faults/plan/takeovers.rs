@@ -1,6 +1,6 @@
 //! Plans a storm in which the disk of each leader stalls, often until another server has taken over.
 //!
-//! The old leader then has an entry that nobody else has, and finds its clients' requests waiting next to the messages
+//! The old leader then has an entry that no other server has, and finds its clients' requests waiting next to the messages
 //! of its successor. That matters only to a server that handles them in one batch, so only such servers get this storm.
 
 use super::timeline::{TimedFault, Timeline};

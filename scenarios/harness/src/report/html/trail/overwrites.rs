@@ -37,7 +37,7 @@ pub(super) fn late_requests(
             && values::find(&run.trace.detail(message.sent).payload, older).is_some()
     };
     let requests = distinct_requests(run, run.messages.all.iter().filter(carries_older));
-    let row = |request: &Request| {
+    let row = |request: &SentRequest| {
         let arrived = request.arrived.filter(|event| period.contains(event))?;
         let mut newer = copies.messages.iter().filter(|newer| newer.to == request.to);
         newer.find(|newer| newer.arrived.is_some_and(|event| event < arrived))?;
@@ -57,7 +57,7 @@ pub(super) fn late_requests(
 }
 
 /// What a program has sent once, however often TCP has transmitted it.
-struct Request {
+struct SentRequest {
     from: usize,
     to: usize,
     /// The port and the sequence number of a TCP segment.
@@ -69,14 +69,14 @@ struct Request {
 fn distinct_requests<'a>(
     run: &ParsedRun<'_>,
     messages: impl Iterator<Item = &'a TracedMessage>,
-) -> Vec<Request> {
-    let mut requests: Vec<Request> = Vec::new();
+) -> Vec<SentRequest> {
+    let mut requests: Vec<SentRequest> = Vec::new();
     for &TracedMessage { from, to, sent, arrived, .. } in messages {
         let detail = run.trace.detail(sent);
         let segment = detail.seq.map(|seq| [detail.from_port, seq]);
         match requests.iter_mut().find(|it| segment.is_some() && (it.from, it.segment) == (from, segment)) {
             Some(known) => known.arrived = known.arrived.into_iter().chain(arrived).min(),
-            None => requests.push(Request { from, to, segment, sent, arrived }),
+            None => requests.push(SentRequest { from, to, segment, sent, arrived }),
         }
     }
     requests
