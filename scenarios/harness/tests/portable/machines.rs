@@ -200,8 +200,8 @@ fn each_invariant_fails_by_its_own_bug() {
         ("skips-reads", "commits none at index"),
         ("two-leaders", "leads term 7, like"),
         ("expects-no-lag", "no replica lags: n3 is six entries behind"),
-        ("never-converges", "Some(3)"),
     ] {
         assert_has(&fuzz(&format!("--seeds 100 --bug {bug}"), 1), &[text]);
     }
+    assert_has(&fuzz("--seeds 100 --bug never-converges", 2), &["have the same state", "Some(3)"]);
 }
