@@ -218,8 +218,8 @@ fn measure_further(
     Ok(baseline)
 }
 
-/// Checks a finding of a corpus: by a few runs if its verification has finished, and otherwise by continuing that.
-/// `baseline` is only called if the record has none.
+/// Checks that a finding of a corpus is fixed. If `record` has a finished verification, a few runs suffice. Otherwise
+/// the verification continues, and `baseline` supplies the earlier failure rate unless `record` has stored it.
 pub(crate) fn verify_kept(
     finding: &SavedRun,
     record: &mut FixRecord,

@@ -27,7 +27,7 @@ struct RecordFile {
     unfinished: Option<UnfinishedSearch>,
 }
 
-/// A verification that has made all its runs without a failure.
+/// The result of a verification in which enough runs have passed, and none has failed.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct FinishedSearch {
     /// Whether the runs show a fix. They do not if the earlier rate is unknown, unless the user has accepted them.
@@ -36,7 +36,7 @@ pub(super) struct FinishedSearch {
     pub(super) baseline: Reproduction,
 }
 
-/// The first runs of a verification, none of which has failed.
+/// The progress of a verification that was cut short before any run failed. The next one continues from here.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 struct UnfinishedSearch {
     /// The program that made them. They say nothing about another one.
@@ -128,7 +128,8 @@ impl FixRecord {
         }
     }
 
-    /// Records the answer of a verification against `baseline`.
+    /// Saves a verification that has passed as many runs as the failure rate in `baseline` demands. Deletes the
+    /// record if the failure is back.
     pub(crate) fn conclude(&mut self, status: &FixStatus, baseline: &Reproduction) {
         let (is_verified, passed) = match *status {
             FixStatus::StillFails { .. } if self.is_edited => return self.store(None, None),

@@ -61,7 +61,7 @@ pub(super) struct IdleClient {
 struct LoadVariation {
     schedule: Option<LoadSchedule>,
     peaks: Option<LoadPeaks>,
-    /// The spikes that replace the peaks in a storm that wants contention.
+    /// Replaces `peaks` under the fault strategy `races`, whose clients must work without pauses.
     racing_peaks: Option<LoadPeaks>,
 }
 

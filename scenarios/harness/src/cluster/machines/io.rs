@@ -16,7 +16,7 @@ use crate::cluster::{KvOp, OpError};
 /// An event to which a [state machine](crate::cluster::Cluster::machines) reacts.
 #[derive(Clone, Debug)]
 pub enum Input<Message> {
-    /// The number of a machine, and a message from it. Messages may be lost, late, repeated and out of order.
+    /// The sender's number, and its message. Messages may be lost, late, repeated and out of order.
     Message(u64, Message),
     /// The name of a timer that has expired.
     Timer(&'static str),
@@ -29,7 +29,7 @@ pub enum Input<Message> {
 pub struct Request(pub(super) usize);
 
 impl Request {
-    /// Encodes it, for a library whose entries are bytes.
+    /// Encodes the request, for a library whose log entries are bytes.
     pub fn to_bytes(self) -> Vec<u8> {
         format!("request {}", self.0).into_bytes()
     }

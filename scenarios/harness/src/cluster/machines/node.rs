@@ -91,7 +91,7 @@ pub(super) struct Shared<M, Message, Record, Op, Reply> {
     pub(super) checks: Checks<M>,
     pub(super) places: Vec<Place<M, Io<Message, Record, Op, Reply>>>,
     pub(super) addresses: RefCell<Vec<(NodeId, IpAddr)>>,
-    /// Each message, with the number of its sender.
+    /// All messages sent so far, each with its sender's number. A datagram holds only an index into this list.
     pub(super) messages: Shelf<(u64, Message)>,
     pub(super) records: Shelf<Record>,
     pub(super) requests: Rc<Shelf<Asked<Op, Reply>>>,

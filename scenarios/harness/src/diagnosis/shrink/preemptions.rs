@@ -8,8 +8,8 @@ use stormglass_sim::chance::{Decision, Overrides};
 use super::part::is_preemption;
 use super::search::{PassResult, Shrinker};
 
-/// The maximum number of preemptions in a run whose stalls are shortened. With more, any change reorders so much that a
-/// passing candidate would not show that the stall was needed.
+/// Stalls are shortened only in runs with at most this many preemptions. With more, shortening one reorders the
+/// others, so a pass would not show that the stall was needed.
 const FEW_PREEMPTIONS: usize = 16;
 
 /// The maximum number of runs in the search for one preemption that causes the failure by itself.
