@@ -189,8 +189,8 @@ pub mod activity {
     pub use crate::engine::activity::{Activity, Cost, Operations, Phase, count_operation};
     pub use crate::engine::caught::{CaughtPanic, is_programming_panic};
     pub use crate::engine::events::{
-        Action, DiskOperation, Event, LineListener, LogLevel, Occurrence, include_native_nodes, next_event,
-        next_event_down_to, on_line,
+        Action, DiskOperation, Event, LineListener, LogLevel, Occurrence, each_event, include_native_nodes,
+        next_event, next_event_down_to, on_line,
     };
     pub use crate::engine::native_statics::{PrivateStatics, watch_statics};
     pub use crate::engine::net::connections::{

@@ -50,6 +50,7 @@ mod run;
 mod runner;
 mod story;
 mod support;
+mod sweep;
 mod testing;
 pub mod weather;
 mod workloads;

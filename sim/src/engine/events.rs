@@ -2,10 +2,12 @@
 //! that it can inject a fault at that moment. Waiting has no effect on a run until an event matches.
 
 use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::rc::{Rc, Weak};
 use std::task::{Poll, Waker};
 
+use futures::Stream;
 use futures::channel::oneshot;
 
 use super::trace::logs;
@@ -29,6 +31,8 @@ pub enum Action {
         operation: DiskOperation,
         /// The file or directory.
         path: Rc<str>,
+        /// The node's previous change since its start.
+        previous: Option<(DiskOperation, Rc<str>)>,
     },
     /// The program has started to open a TCP connection to this node.
     Connects(NodeId),
@@ -42,7 +46,8 @@ pub enum Action {
 }
 
 /// A kind of change to a disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the names say all")]
 pub enum DiskOperation {
     Create,
@@ -71,7 +76,23 @@ pub struct Event {
 pub struct Occurrence {
     /// The event.
     pub event: Event,
-    _hold: oneshot::Sender<()>,
+    hold: oneshot::Sender<Completion>,
+}
+
+/// The channel on which a thread hands itself back when its disk change has taken effect.
+pub(crate) struct Completion(oneshot::Sender<oneshot::Sender<Completion>>);
+
+/// A future that completes when an `Occurrence` is dropped, or asks for the completion of its change.
+pub(crate) type Released = oneshot::Receiver<Completion>;
+
+impl Occurrence {
+    /// Lets a disk change take effect, and blocks its thread again before that sees the result. Returns `None` if the
+    /// thread cannot be blocked, or its node has stopped.
+    pub async fn complete(self) -> Option<Occurrence> {
+        let (completion, completed) = oneshot::channel();
+        self.hold.send(Completion(completion)).ok()?;
+        Some(Occurrence { event: self.event, hold: completed.await.ok()? })
+    }
 }
 
 /// The lowest level of the messages of `log` and `tracing` that count as printed lines.
@@ -88,7 +109,9 @@ pub enum LogLevel {
 struct Waiter {
     level: LogLevel,
     matches: Box<dyn Fn(&Event) -> bool>,
-    found: RefCell<Option<Occurrence>>,
+    found: RefCell<VecDeque<Occurrence>>,
+    /// Whether it keeps waiting after a match.
+    is_lasting: bool,
     waker: Cell<Option<Waker>>,
 }
 
@@ -105,7 +128,7 @@ pub(crate) struct Waiters {
     pub(crate) covers_native: bool,
     /// One future per `Occurrence` of a line that was just printed, which completes when the
     /// `Occurrence` is dropped. The printing thread takes these futures and blocks on them.
-    line_holds: Vec<oneshot::Receiver<()>>,
+    line_holds: Vec<Released>,
 }
 
 impl Waiters {
@@ -150,15 +173,31 @@ pub fn next_event_down_to(
     level: LogLevel,
     matches: Box<dyn Fn(&Event) -> bool>,
 ) -> impl Future<Output = Occurrence> {
-    let waiter = Rc::new(Waiter { level, matches, found: RefCell::default(), waker: Cell::default() });
-    with_world(|world| {
-        world.event_waiters.is_used = true;
-        world.event_waiters.waiting.push(Rc::downgrade(&waiter));
-    });
-    poll_fn(move |context| {
-        waiter.waker.set(Some(context.waker().clone()));
-        waiter.found.take().map_or(Poll::Pending, Poll::Ready)
-    })
+    let waiter = Waiter::add(level, matches, false);
+    poll_fn(move |context| waiter.poll(context.waker()))
+}
+
+/// Returns all matching events after this call. The thread of a disk change is blocked from its event on.
+pub fn each_event(matches: Box<dyn Fn(&Event) -> bool>) -> impl Stream<Item = Occurrence> {
+    let waiter = Waiter::add(LogLevel::Info, matches, true);
+    futures::stream::poll_fn(move |context| waiter.poll(context.waker()).map(Some))
+}
+
+impl Waiter {
+    fn add(level: LogLevel, matches: Box<dyn Fn(&Event) -> bool>, is_lasting: bool) -> Rc<Waiter> {
+        let waiter =
+            Rc::new(Waiter { level, matches, found: RefCell::default(), is_lasting, waker: Cell::default() });
+        with_world(|world| {
+            world.event_waiters.is_used = true;
+            world.event_waiters.waiting.push(Rc::downgrade(&waiter));
+        });
+        waiter
+    }
+
+    fn poll(&self, waker: &Waker) -> Poll<Occurrence> {
+        self.waker.set(Some(waker.clone()));
+        self.found.borrow_mut().pop_front().map_or(Poll::Pending, Poll::Ready)
+    }
 }
 
 /// Returns a hash that similar lines of a log share.
@@ -176,19 +215,19 @@ fn shape_of(text: &str, max_words: usize) -> u64 {
 impl WorldState {
     /// Delivers an event to the waiters that match it. Returns one future per matching waiter,
     /// which completes when that waiter drops its `Occurrence`.
-    fn announce(&mut self, event: &Event, level: LogLevel) -> Vec<oneshot::Receiver<()>> {
+    fn announce(&mut self, event: &Event, level: LogLevel) -> Vec<Released> {
         let mut holds = Vec::new();
         self.event_waiters.waiting.retain(|waiter| {
             let Some(waiter) = waiter.upgrade() else { return false };
             let is_match = (level == LogLevel::Info || waiter.level == level) && (waiter.matches)(event);
             if is_match {
                 let (hold, released) = oneshot::channel();
-                waiter.found.replace(Some(Occurrence { event: event.clone(), _hold: hold }));
+                waiter.found.borrow_mut().push_back(Occurrence { event: event.clone(), hold });
                 self.wakers.extend(waiter.waker.take());
                 holds.push(released);
                 mark_shared_access();
             }
-            !is_match
+            !is_match || waiter.is_lasting
         });
         holds
     }
@@ -246,7 +285,7 @@ pub(crate) fn are_awaited_of_native_nodes() -> bool {
     CONTEXT.if_used(is_wanted).unwrap_or_default()
 }
 
-fn announce_and_wake(event: &Event, level: LogLevel) -> Vec<oneshot::Receiver<()>> {
+fn announce_and_wake(event: &Event, level: LogLevel) -> Vec<Released> {
     let earlier = with_world(|world| world.wakers.len());
     let holds = with_world(|world| world.announce(event, level));
     with_world(|world| world.wakers.split_off(earlier)).into_iter().for_each(Waker::wake);
@@ -273,7 +312,7 @@ pub(crate) fn announce_log(node: NodeId, level: LogLevel, line: &[u8]) {
 
 /// Calls `deliver` to emit a thread's output. Returns one future per waiter that matched a printed
 /// line; the future completes when that waiter lets the thread continue.
-pub(crate) fn holds_of_output(deliver: impl FnOnce()) -> Vec<oneshot::Receiver<()>> {
+pub(crate) fn holds_of_output(deliver: impl FnOnce()) -> Vec<Released> {
     // Discard the futures for earlier lines, which other threads printed.
     take_line_holds();
     deliver();
@@ -281,7 +320,7 @@ pub(crate) fn holds_of_output(deliver: impl FnOnce()) -> Vec<oneshot::Receiver<(
 }
 
 /// Takes the futures of the lines that have matched since the last call.
-pub(crate) fn take_line_holds() -> Vec<oneshot::Receiver<()>> {
+pub(crate) fn take_line_holds() -> Vec<Released> {
     match are_awaited() {
         true => with_world(|world| std::mem::take(&mut world.event_waiters.line_holds)),
         false => Vec::new(),
@@ -289,6 +328,18 @@ pub(crate) fn take_line_holds() -> Vec<oneshot::Receiver<()>> {
 }
 
 impl DiskOperation {
+    /// Returns its name in reports.
+    pub fn verb(self) -> &'static str {
+        match self {
+            DiskOperation::Create => "create",
+            DiskOperation::Write => "write",
+            DiskOperation::Truncate => "truncate",
+            DiskOperation::Sync => "sync",
+            DiskOperation::Rename => "rename",
+            DiskOperation::Remove => "remove",
+        }
+    }
+
     /// Classifies a request that changes the disk. Returns `None` if it only opens an existing
     /// file.
     pub(crate) fn of(request: &Request) -> Option<DiskOperation> {
@@ -305,21 +356,40 @@ impl DiskOperation {
     }
 }
 
+/// A disk change of a node, with the hash that goes into the `shape` of the next one.
+pub(crate) struct LastChange {
+    operation: DiskOperation,
+    path: Rc<str>,
+    hash: u64,
+}
+
 /// Notifies the matching waiters that a node is about to change its disk. The future completes when each
-/// has dropped its `Occurrence`.
+/// has let the change proceed. The caller passes its result to [`announce_completion`] after the change.
 pub(crate) fn announce_change(
     node: NodeId,
     operation: DiskOperation,
     path: Rc<str>,
-) -> impl Future<Output = ()> {
-    let own = mix(shape_of(&path, usize::MAX) ^ operation as u64);
-    let previous =
-        with_world(|world| std::mem::replace(&mut world.nodes[node.index()].observed.last_change, own));
-    let event = Event { node, action: Action::Changes { operation, path }, shape: mix(own ^ mix(previous)) };
-    let holds = announce_and_wake(&event, LogLevel::Info);
+) -> impl Future<Output = Vec<Completion>> {
+    let hash = mix(shape_of(&path, usize::MAX) ^ operation as u64);
+    let own = LastChange { operation, path: path.clone(), hash };
+    let last = with_world(|world| world.nodes[node.index()].observed.last_change.replace(own));
+    let shape = mix(hash ^ mix(last.as_ref().map_or(0, |last| last.hash)));
+    let action = Action::Changes { operation, path, previous: last.map(|last| (last.operation, last.path)) };
+    let holds = announce_and_wake(&Event { node, action, shape }, LogLevel::Info);
     async move {
+        let mut completions = Vec::new();
         for released in holds {
-            _ = released.await;
+            completions.extend(released.await);
         }
+        completions
+    }
+}
+
+/// Blocks the thread of a finished change for those who have asked for that.
+pub(crate) async fn announce_completion(completions: Vec<Completion>) {
+    for Completion(completed) in completions {
+        let (hold, released) = oneshot::channel();
+        _ = completed.send(hold);
+        _ = released.await;
     }
 }

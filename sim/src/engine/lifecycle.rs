@@ -14,6 +14,7 @@ use crate::engine::executor::{self, Runnable};
 use crate::engine::observed::{Observed, record_ending};
 use crate::engine::trace::code;
 use crate::engine::{CONTEXT, WorldState};
+use crate::model::disk::PowerLoss;
 use crate::model::exit::Exit;
 use crate::model::network::Waiters;
 use crate::model::random::{StreamId, StreamName, mix, name_hash};
@@ -154,7 +155,7 @@ pub(crate) fn start(node: NodeId) {
             state.observed.had_disk_fault = false;
             state.observed.has_listened = false;
             state.observed.was_stopped_without_port = false;
-            state.observed.last_change = 0;
+            state.observed.last_change = None;
             state.observed.started_at = world.now;
             let (starts, factory, site) = (state.starts, state.factory.clone(), state.site);
             world.activity.add_start(node);
@@ -253,6 +254,11 @@ pub(crate) enum StopKind {
 /// Stops a node. All its tasks are dropped now, and their destructors can neither send nor write. If the
 /// running task belongs to the node, the rest of its step cannot either.
 pub(crate) fn stop(node: NodeId, death: StopKind) {
+    stop_losing(node, death, PowerLoss::Drawn);
+}
+
+/// Does the same, and `how` says what a power loss destroys.
+pub(crate) fn stop_losing(node: NodeId, death: StopKind, how: PowerLoss) {
     CONTEXT.with(|context| {
         let (removed, its_own) = {
             let world = &mut *context.world.borrow_mut();
@@ -294,7 +300,7 @@ pub(crate) fn stop(node: NodeId, death: StopKind) {
         if world.nodes[node.index()].disk.is_some() {
             world.with_disk(node, |disk, draw, now| match death {
                 StopKind::Crash | StopKind::Exit => disk.process_crash(now, draw),
-                StopKind::PowerLoss => disk.power_loss(crate::model::disk::PowerLoss::Drawn, now, draw),
+                StopKind::PowerLoss => disk.power_loss(how, now, draw),
             });
         }
         if death == StopKind::PowerLoss {

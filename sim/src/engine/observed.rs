@@ -75,8 +75,7 @@ pub(crate) struct Observed {
     /// The number of TCP writes and datagrams sent to other nodes, keyed by how many times the node
     /// had been started at the time.
     pub(crate) sends: std::collections::BTreeMap<u64, u64>,
-    /// A hash of the node's latest disk change, which goes into the next disk event's `shape`.
-    pub(crate) last_change: u64,
+    pub(crate) last_change: Option<super::events::LastChange>,
     /// The virtual time at which the node last started. Starting also resets the four flags below.
     pub(crate) started_at: u64,
     pub(crate) has_listened: bool,

@@ -1,6 +1,6 @@
 //! Access of a simulated node to its disk: begin an operation, let virtual time pass, take the result.
 
-use crate::engine::events::{self, DiskOperation};
+use crate::engine::events::{self, Completion, DiskOperation};
 use crate::engine::node_disk::with_disk;
 use crate::engine::{CONTEXT, crash_point};
 use crate::model::disk::{Change, Disk, Done, Draw, Handle, Request, Ticket};
@@ -34,7 +34,7 @@ pub(super) fn begin(change: Change) -> io::Result<(Ticket, Duration)> {
 }
 
 /// Announces a change if a harness waits for such events. The future completes when the change may proceed.
-fn announce(request: &Request) -> Option<Pin<Box<impl Future<Output = ()> + use<>>>> {
+fn announce(request: &Request) -> Option<Pin<Box<impl Future<Output = Vec<Completion>> + use<>>>> {
     if !events::are_awaited_of_native_nodes() {
         return None;
     }
@@ -65,10 +65,15 @@ pub(super) fn finish(ticket: Ticket) -> io::Result<Done> {
 /// Carries out an operation from beginning to end.
 pub(super) async fn change(change: Change) -> io::Result<Done> {
     let change = Request::Change(change);
-    if let Some(released) = announce(&change) {
-        released.await;
+    let completions = match announce(&change) {
+        Some(released) => released.await,
+        None => Vec::new(),
+    };
+    let done = request(change).await;
+    if !completions.is_empty() {
+        Box::pin(events::announce_completion(completions)).await;
     }
-    request(change).await
+    done
 }
 
 /// Carries out an operation of any kind from beginning to end.

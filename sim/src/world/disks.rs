@@ -7,11 +7,12 @@ use futures::FutureExt;
 use futures::channel::oneshot;
 
 use super::World;
-use crate::NodeId;
 use crate::engine::containers::MountPoint;
+use crate::engine::lifecycle::{self, StopKind};
 use crate::engine::{with_shared_world, with_world};
-use crate::model::disk::{Calm, Disk, FileSystem, OpenOptions, Request, Volume};
+use crate::model::disk::{Calm, Disk, FileSystem, OpenOptions, PowerLoss, Request, Volume};
 use crate::model::random::{mix, scale};
+use crate::{NodeId, Seed};
 
 /// A way in which a file on a disk is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +49,14 @@ impl World {
             mounts.filter(|it| it.node == node).map(MountPoint::volume).collect()
         });
         volumes.into_iter().chain([node]).try_for_each(|disk| self.sync_disk(disk))
+    }
+
+    /// Like [`power_off`](World::power_off), but `how` says what is lost. Each `salt` gives other random decisions from
+    /// here on, and so another of the states that the disk may be left in.
+    #[doc(hidden)]
+    pub fn power_off_losing(self, node: NodeId, how: PowerLoss, salt: u64) {
+        with_world(|world| world.chance.reseed(Seed(salt)));
+        lifecycle::stop_losing(node, StopKind::PowerLoss, how);
     }
 
     /// Completes when a node next begins a sync. A power loss then falls between a write and its sync.

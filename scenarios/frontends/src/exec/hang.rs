@@ -51,8 +51,10 @@ impl Watch {
 
     /// Waits until the program cannot continue, or its time is over. No timer but this one's may belong to the test.
     pub(super) async fn until_hang(&self, world: World, node: NodeId, deadline: Duration) -> HangCause {
+        let (began, deadline) = (world.now(), world.now().saturating_add(deadline));
+        self.last_output.set(began);
         while world.now() < deadline {
-            sleep((world.now() / 2).max(FIRST_LOOK).min(deadline - world.now())).await;
+            sleep(((world.now() - began) / 2).max(FIRST_LOOK).min(deadline - world.now())).await;
             if world.is_at_rest() {
                 return HangCause::Deadlock;
             }

@@ -2,11 +2,14 @@
 
 mod build_tools;
 mod hang;
+mod host;
 pub(crate) mod input;
 mod keep;
 pub(crate) mod saved;
 mod seeds;
+mod steps;
 pub(crate) mod story;
+mod sweep;
 mod test_count;
 
 use std::error::Error;
@@ -27,6 +30,7 @@ use stormglass_sim::process::{Program, check_tracing};
 
 use self::build_tools::Builder;
 use self::keep::KeptOutputs;
+use self::steps::{Steps, SweepRun};
 use self::story::{Command, Variable};
 use crate::variables::assignment;
 
@@ -38,13 +42,14 @@ const PROCESSORS: u32 = 4;
 
 /// The headings of options in the help.
 const MACHINE: &str = "Simulated machine";
+const FILES: &str = "Testing a program that keeps files";
 const OUTPUT: &str = "Output";
 
 #[derive(Args)]
 // A whole test suite takes longer than a story.
 #[command(mut_arg("timeout", |timeout| Limits::with_default_timeout(timeout, "10m")))]
 pub(crate) struct Exec {
-    /// Number of seeds [default: 100, or unlimited with --cpu]
+    /// Number of seeds, or the most trials of --faults [default: 100, or unlimited with --cpu or --faults]
     #[arg(long, short = 'n', alias = "runs", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
     /// Budget of CPU time for all jobs and programs, such as 1m
@@ -59,16 +64,28 @@ pub(crate) struct Exec {
     #[arg(long, value_name = "N", value_parser = parse_seed, conflicts_with_all = ["seeds", "cpu", "from", "json"])]
     #[arg(conflicts_with_all = ReportOptions::FILES)]
     seed: Option<u64>,
+    /// Try a crash, power losses, an error and a full disk at each place where the program changes a file
+    #[arg(long, conflicts_with_all = ["seed", "keep"], help_heading = FILES)]
+    faults: bool,
+    /// Shell command that prepares the files
+    #[arg(long, value_name = "COMMAND", help_heading = FILES)]
+    setup: Option<String>,
+    /// Shell command that must exit with 0 afterwards. It gets STORMGLASS_SUCCEEDED=1 if the program has
+    #[arg(long, value_name = "COMMAND", help_heading = FILES)]
+    check: Option<String>,
+    /// Shell command that a user would run after a fault, such as one that removes a lock file
+    #[arg(long, value_name = "COMMAND", requires = "faults", help_heading = FILES)]
+    repair: Option<String>,
     /// Set an environment variable, or pass on yours of that name; the program inherits none
     #[arg(long, value_name = "NAME[=VALUE]", value_parser = variable, help_heading = MACHINE)]
     env: Vec<Variable>,
     /// Let the program read a path outside the current and the system folders
     #[arg(long, value_name = "PATH", help_heading = MACHINE)]
     readable: Vec<String>,
-    /// Number of CPUs that the program sees. With 1 it runs faster, but its threads only switch at system calls
-    #[arg(long, value_name = "N", default_value_t = PROCESSORS, value_parser = clap::value_parser!(u32).range(1..=64), help_heading = MACHINE, hide_short_help = true)]
-    processors: u32,
-    /// Longest time for which a thread stalls or wakes up late; 0 for an idle machine [default: 500ms]
+    /// Number of CPUs that the program sees. With 1 it runs faster, but its threads only switch at system calls [default: 4, or 1 with --faults]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=64), help_heading = MACHINE, hide_short_help = true)]
+    processors: Option<u32>,
+    /// Longest time for which a thread stalls or wakes up late; 0 for an idle machine [default: 500ms, or 0 with --faults]
     #[arg(long, value_name = "TIME", value_parser = duration_or_zero, help_heading = MACHINE, hide_short_help = true)]
     max_stall: Option<Duration>,
     /// File for the program's standard input, or - to read stdin to its end [default: what is
@@ -144,6 +161,9 @@ impl Exec {
         }
         let from = self.seed.or(self.from).unwrap_or_else(|| Seed::fresh().0);
         let commands = self.commands(from).map_err(|why| CommandError::Usage(printable(&why.to_string())))?;
+        if self.faults {
+            return self.sweep(stories, &commands[0], from);
+        }
         let Some(seed) = self.seed else { return self.campaign(stories, &commands, from) };
         let mut verdict = Verdict::Holds;
         let mut has_tested = false;
@@ -217,7 +237,7 @@ impl Exec {
             input: input
                 .filter(|input| !input.is_empty())
                 .map(|input| input.into_iter().map(char::from).collect()),
-            processors: self.processors,
+            processors: self.processors.unwrap_or(if self.faults { 1 } else { PROCESSORS }),
             memory: self.workers.limits().memory,
             user: self.user,
             is_strict: self.strict,
@@ -226,10 +246,17 @@ impl Exec {
             day: None,
             deadline: self.deadline.unwrap_or(DEADLINE),
             timeout: self.workers.limits().timeout(),
-            max_stall: self.max_stall.unwrap_or(MAX_STALL),
+            max_stall: self.max_stall.unwrap_or(if self.faults { Duration::ZERO } else { MAX_STALL }),
             test: None,
             keep: None,
+            steps: self.steps(),
         })?;
+        if self.faults && commands.iter().any(|command| command.builder.is_some()) {
+            return Err(
+                "--faults needs one command that changes files: a test suite would only fail its tests"
+                    .into(),
+            );
+        }
         if commands.len() > 1 && self.trace.is_some() {
             return Err(
                 format!("--trace needs one test program, and the command has {}", commands.len()).into()
@@ -241,6 +268,22 @@ impl Exec {
             command.keep = Some(KeptOutputs { paths, folder: out.join(command.name()), first_seed, profile });
         }
         Ok(commands)
+    }
+
+    /// Returns the commands around the program, if there are any.
+    fn steps(&self) -> Option<Steps> {
+        let scripts = Vec::from_iter([&self.setup, &self.repair, &self.check].into_iter().flatten());
+        // Any word may be a program. The node's `PATH` gets the folders of those that the user's has.
+        let words =
+            scripts.iter().flat_map(|it| it.split(|c: char| c.is_whitespace() || ";&|<>()`'\"".contains(c)));
+        let tools = words.filter(|word| !word.is_empty()).filter_map(|word| Program::new(word).find().ok());
+        (self.faults || !scripts.is_empty()).then(|| Steps {
+            setup: self.setup.clone(),
+            repair: self.repair.clone(),
+            check: self.check.clone(),
+            tools: tools.collect(),
+            sweep: self.faults.then_some(SweepRun::Survey),
+        })
     }
 
     /// Returns the line that says where the files of `--keep` are.
@@ -288,7 +331,11 @@ impl Exec {
         words.extend(self.env.iter().map(|it| format!("--env={}", shell_word(&it.name))));
         words.extend(self.readable.iter().map(|path| format!("--readable={}", shell_word(path))));
         words.extend(self.deadline.map(|time| format!("--deadline={}s", time.as_secs_f64())));
-        words.extend((self.processors != PROCESSORS).then(|| format!("--processors={}", self.processors)));
+        words.extend(self.processors.map(|count| format!("--processors={count}")));
+        words.extend(self.faults.then(|| "--faults".to_owned()));
+        for (name, script) in [("setup", &self.setup), ("repair", &self.repair), ("check", &self.check)] {
+            words.extend(script.as_ref().map(|script| format!("--{name}={}", shell_word(script))));
+        }
         words.extend(self.date.as_ref().map(|date| format!("--date={}", shell_word(date))));
         words.extend(self.user.map(|user| format!("--user={user}")));
         words.extend(self.strict.then(|| "--strict".to_owned()));

@@ -16,8 +16,8 @@ use stormglass_sim::inputs;
 
 use super::story::{Command, Variable};
 
-/// In format 1, the command itself has the values of its variables and its input.
-const FORMAT: u32 = 2;
+/// In format 1, the command itself has the values of its variables and its input. Only format 3 has steps.
+const FORMAT: u32 = 3;
 
 #[derive(Serialize, Deserialize)]
 struct Stored<C> {

@@ -13,6 +13,7 @@ use stormglass_harness::internal::{
     RunResult, SavedFailure, Tested, TimeBudget, failure_headline, failure_title, print_json, print_line,
     print_note, printable, repeats, save_failure, span,
 };
+use stormglass_sim::chance::Overrides;
 
 use super::build_tools::Builder;
 use super::story::{Command, long_stall};
@@ -24,8 +25,8 @@ const SEEDS: u64 = 100;
 const SHRINK_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(10));
 
 /// The most failures of a program that are saved, and that are reduced. Each takes further runs.
-const SAVED: usize = 10;
-const REDUCED: usize = 3;
+pub(super) const SAVED: usize = 10;
+pub(super) const REDUCED: usize = 3;
 
 /// The output of `--json`.
 #[derive(Serialize)]
@@ -105,7 +106,7 @@ impl Exec {
         self.seeds.or(self.cpu.is_none().then_some(SEEDS))
     }
 
-    fn say(&self, line: &str) -> std::io::Result<()> {
+    pub(super) fn say(&self, line: &str) -> std::io::Result<()> {
         if self.json { Ok(()) } else { print_line(line) }
     }
 
@@ -231,8 +232,13 @@ impl Exec {
             let mildest = outcomes.min_by_key(|outcome| (long_stall(outcome).is_some(), outcome.events));
             let Some(outcome) = mildest else { continue };
             let command = Command { test: kind.is_test.then(|| kind.name.clone()), ..command.clone() };
-            kind.finding =
-                self.save(stories, &command, outcome, index < REDUCED && !programs.is_nondeterministic)?;
+            kind.finding = self.save(
+                stories,
+                &command,
+                outcome,
+                Overrides::default(),
+                index < REDUCED && !programs.is_nondeterministic,
+            )?;
             if let Some(path) = &kind.finding {
                 programs.add_finding(program, kind.key.clone(), path.clone());
             }
@@ -241,18 +247,19 @@ impl Exec {
     }
 
     /// Saves a failure, and prints what it needs. If that is impossible, the result of the seeds still stands.
-    fn save(
+    pub(super) fn save(
         &self,
         stories: &Catalog,
         command: &Command,
         outcome: &RunResult,
+        overrides: Overrides,
         reduces: bool,
     ) -> Result<Option<PathBuf>, CommandError> {
         let time = if reduces { self.shrink_time } else { Some(Duration::ZERO) };
         let time = time.map_or(SHRINK_TIME, TimeBudget::Real);
         let saved = command.save(&self.out).map_err(CommandError::from).and_then(|story| {
             let outcome = RunResult { story, ..outcome.clone() };
-            save_failure(stories, outcome, &self.out, &command.name(), self.workers, time)
+            save_failure(stories, (outcome, overrides), &self.out, &command.name(), self.workers, time)
         });
         let SavedFailure { path, reduced } = match saved {
             Err(CommandError::Usage(why) | CommandError::Internal(why)) => {

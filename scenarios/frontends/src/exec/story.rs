@@ -1,34 +1,27 @@
 //! The story of `stormglass exec`: one program, alone in a world.
 
-use std::cell::RefCell;
 use std::path::PathBuf;
-use std::pin::pin;
-use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::{Either, select};
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::verdict::{
-    COMMAND_CLAIM, Expectation, Hang, MissingEvidence, Process, ProcessEnd, ProcessKind, ProcessLog,
-};
-use stormglass_harness::internal::{EXEC, RunRequest, RunResult, StoryKind, secrets, seed_of, span};
+use stormglass_harness::internal::verdict::COMMAND_CLAIM;
+use stormglass_harness::internal::{EXEC, RunRequest, RunResult, SharedStarts, StoryKind, secrets, seed_of};
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::Config;
 use stormglass_sim::process::Program;
 
 use super::build_tools::Builder;
-use super::hang::Watch;
+use super::host::Host;
 use super::keep::KeptOutputs;
-use super::test_count::TestCount;
-use crate::assertions::Listener;
+use super::steps::{SUCCEEDED, Step, Steps};
 use crate::certificates::Certificates;
-use crate::{output, stack};
+use crate::stack;
 
-/// The name by which failure messages and failure identities refer to the program under test.
-const NAME: &str = "the program";
+/// The most steps of a run, each of which has the whole deadline.
+const MAX_STEPS: u32 = 6;
 /// Thread stalls longer than this are pointed out to the user, because in reality they occur only
 /// on a busy machine.
-const LONG: Duration = Duration::from_millis(16);
+pub(super) const LONG: Duration = Duration::from_millis(16);
 /// In nanoseconds.
 const SECOND: u64 = 1_000_000_000;
 const DAY: u64 = 86_400 * SECOND;
@@ -68,6 +61,8 @@ pub(crate) struct Command {
     /// The test whose failure is the run's, if several fail.
     pub(super) test: Option<String>,
     pub(super) keep: Option<KeptOutputs>,
+    /// The commands around the program, if it has any or is swept.
+    pub(super) steps: Option<Steps>,
 }
 
 /// An environment variable.
@@ -98,12 +93,15 @@ impl Command {
         secrets::add_public(&format!("{name} {} {}", self.program.display(), self.arguments.join(" ")));
         self.environment.iter().filter(|it| it.is_given).for_each(|it| secrets::add(&it.name, &it.value));
         let (command, shows_output, seed) = (self.clone(), request.shows_logs, request.seed);
-        Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
-            .named(name)
-            .with_profile(StoryKind::Command)
-            .epoch(self.date.unwrap_or(self.day.unwrap_or(Config::default().epoch) + time_of_day(seed)))
-            .timeout(self.timeout)
-            .limit(self.deadline.saturating_add(Duration::from_secs(60)))
+        let steps = if self.steps.is_some() { MAX_STEPS } else { 1 };
+        let story =
+            Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
+                .named(name)
+                .with_profile(StoryKind::Command)
+                .epoch(self.date.unwrap_or(self.day.unwrap_or(Config::default().epoch) + time_of_day(seed)))
+                .timeout(self.timeout)
+                .limit(self.deadline.saturating_add(Duration::from_secs(60)).saturating_mul(steps));
+        if self.is_swept() { story.branches(SharedStarts { seeds: 1, interleaved: 1 }) } else { story }
     }
 
     /// Lets the clock start when the certificates in its folder, arguments and variables are valid, unless it has a date.
@@ -130,9 +128,18 @@ impl Command {
         self.input.as_ref().map(|input| input.chars().map(|byte| byte as u8).collect())
     }
 
-    fn program(&self) -> Program {
-        let mut program = Program::new(&self.program)
-            .args(&self.arguments)
+    pub(super) fn is_swept(&self) -> bool {
+        self.steps.as_ref().is_some_and(|steps| steps.sweep.is_some())
+    }
+
+    /// Returns the program of a step.
+    pub(super) fn program(&self, step: Step) -> Program {
+        let script = self.steps.as_ref().and_then(|steps| steps.script(step));
+        let program = match script {
+            Some(script) => Program::new("/bin/sh").args(["-c", script]).next_to(&self.program),
+            None => Program::new(&self.program).args(&self.arguments),
+        };
+        let mut program = program
             .current_dir(&self.folder)
             .hidden(&self.hidden)
             .processors(self.processors)
@@ -140,78 +147,23 @@ impl Command {
             .strict(self.is_strict)
             .max_stall(self.max_stall)
             .locate_with(stack::locate);
+        if let Some(steps) = &self.steps {
+            // A fault could tear a cache of bytecode, which is no data of the program.
+            program = program.env("PYTHONDONTWRITEBYTECODE", "1");
+            program = steps.tools.iter().map(PathBuf::as_path).fold(program, Program::next_to);
+        }
+        if matches!(step, Step::Check { has_succeeded: true } | Step::SecondCheck) {
+            program = program.env(SUCCEEDED, "1");
+        }
         program = self.environment.iter().fold(program, |program, it| program.env(&it.name, &it.value));
         program = self.readable.iter().fold(program, Program::readable);
         program = self.user.into_iter().fold(program, Program::user);
-        if self.input.is_some() { program.piped_stdin() } else { program }
+        if self.input.is_some() && script.is_none() { program.piped_stdin() } else { program }
     }
 
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
-        let (world, watch) = (stage.world(), Rc::<Watch>::default());
-        let ended = Rc::<RefCell<Option<ProcessEnd>>>::default();
-        let process = Process::new(NAME, NAME, ProcessKind::Command, Expectation::Job);
-        let log = ProcessLog::new(&stage, process.expecting(&self.expected_errors));
-        let slot = ended.clone();
-        let program =
-            output::on_end(watch.listen(self.program(), world), &log, move |end| _ = slot.replace(Some(end)));
-        let program = output::sanitizers::watch(program, &stage, NAME, NAME);
-        let tests = Rc::<RefCell<TestCount>>::default();
-        let counter = tests.clone();
-        let program = program.on_line(move |_, line| counter.borrow_mut().read(line));
-        let program = Listener::new(&stage, "host").listen(program);
-        let program = if shows_output { output::with_output(program) } else { program };
-        let node = world.exec("host", program);
-        log.runs_on(node);
-        if let Some(input) = self.input_bytes() {
-            world.write_stdin(node, input);
-            world.close_stdin(node);
-        }
-        let result = match select(world.wait(node), pin!(watch.until_hang(world, node, self.deadline))).await
-        {
-            Either::Left((exit, _)) => {
-                Ok(ended.take().unwrap_or_else(|| ProcessEnd::new(exit, String::new())))
-            }
-            Either::Right((cause, _)) => Err(watch.report(world, node, cause).await),
-        };
-        let is_unsuccessful = !result.as_ref().is_ok_and(|end| end.exit.is_success());
-        if let Some(Err(why)) =
-            self.keep.as_ref().map(|it| it.copy(world, node, &self.folder, seed, is_unsuccessful))
-        {
-            return stage.context().evidence.end_broken("the files are kept", why);
-        }
-        let stall = world.longest_stall(node);
-        let evidence = &stage.context().evidence;
-        evidence.set_longest_stall(stall);
-        if tests.borrow().is_zero() {
-            evidence.add_gap(MissingEvidence::NoTests);
-        }
-        if self.lacks_input && world.has_read_empty_stdin() {
-            evidence.add_gap(MissingEvidence::InputMissing);
-        }
-        let mut hints = String::new();
-        if watch.recent.doubts_certificate() {
-            hints += "\na certificate is not valid at the time of the program: --date sets that";
-        }
-        if stall > LONG {
-            hints += &format!("\nlongest stall: {}", span(stall));
-        }
-        match result {
-            Ok(end) => log.ended(self.describe(end, shows_output, &hints)),
-            Err(hang) => log.hangs(Hang { output: hang.output + &hints, ..hang }),
-        }
-    }
-
-    /// Appends the names of the failed tests and `hints` to `end.output`. If `self.test` is among
-    /// the failed tests, only that test is used to identify the failure.
-    fn describe(&self, mut end: ProcessEnd, shows_output: bool, hints: &str) -> ProcessEnd {
-        if shows_output {
-            end.output.clear();
-        }
-        end.output.extend(end.symptoms.tests.iter().flat_map(|name| ["\nfailed test: ", name]));
-        end.output += hints;
-        if let Some(test) = &self.test {
-            end.symptoms.keep_only_test(test);
-        }
-        end
+        let host = Host::new(&self, &stage, shows_output, seed);
+        // The evidence has the failure that ends the steps early.
+        _ = self.steps.clone().unwrap_or_default().run(&host).await;
     }
 }

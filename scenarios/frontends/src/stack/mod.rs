@@ -10,11 +10,18 @@ use std::fmt;
 use std::fs::File;
 use std::rc::Rc;
 
+use stormglass_sim::chance::split_mix;
 use stormglass_sim::process::ThreadState;
+use stormglass_sim::{NodeId, World, guard};
 
 use self::module::{Module, Rule};
 
 const MAX_FRAMES: usize = 64;
+/// The number of calls that tell fault sites apart. With more, each depth of a recursion would have its own sites.
+const SITE_FRAMES: usize = 12;
+/// Parts of the names of the system calls that change a disk.
+const DISK_CALLS: &str =
+    "write sync open creat rename link truncate mkdir rmdir mknod fallocate sendfile copy_file";
 /// The rule for code without an unwind table.
 const FRAME_POINTER: Rule =
     Rule { is_from_frame: true, distance: 16, saved_frame: Some(-16), saved_return: Some(-8) };
@@ -97,6 +104,22 @@ pub(crate) fn frames(thread: &ThreadState) -> Vec<Frame> {
 }
 
 fn calls(thread: &ThreadState) -> Vec<Call> {
+    unwind(thread)
+        .into_iter()
+        .map(|(module, address)| Call { address, frames: module.frames(address) })
+        .collect()
+}
+
+/// Returns a hash of the innermost calls of the threads of a node that are about to change its disk.
+pub(crate) fn of_disk_change(world: World, node: NodeId) -> u64 {
+    let is_change = |call: &str| DISK_CALLS.split(' ').any(|part| call.contains(part));
+    let threads = world.threads_of(node).into_iter().filter(|thread| thread.call.is_some_and(is_change));
+    let calls = threads.flat_map(|thread| guard::suspend(|| unwind(&thread)).into_iter().take(SITE_FRAMES));
+    calls.fold(0, |hash, (_, address)| split_mix(&mut (hash ^ address)))
+}
+
+/// Returns each call of a stack as an address within its file.
+fn unwind(thread: &ThreadState) -> Vec<(Rc<Module>, u64)> {
     let word = |address: u64| {
         let bytes = thread.stack.get(address.checked_sub(thread.rsp)? as usize..)?;
         bytes.first_chunk().copied().map(u64::from_le_bytes)
@@ -107,7 +130,7 @@ fn calls(thread: &ThreadState) -> Vec<Call> {
         let rule = thread.code.iter().find(|code| code.addresses.contains(&pc)).and_then(|code| {
             let module = module(&code.file)?;
             let address = module.address_of(pc - code.addresses.start + code.offset)?;
-            calls.push(Call { address, frames: module.frames(address) });
+            calls.push((module.clone(), address));
             module.rule(address)
         });
         let rule = rule.unwrap_or(FRAME_POINTER);

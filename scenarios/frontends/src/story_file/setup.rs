@@ -7,7 +7,9 @@ use std::time::Duration;
 use stormglass_check::{CheckSpec, CheckTable, Spelling};
 use stormglass_harness::cluster::PartialOutages;
 use stormglass_harness::internal::cluster::{CompiledInvariant, DEADLINE, Strictness};
+use stormglass_harness::internal::sweep::SWEPT_KINDS;
 use stormglass_harness::internal::{SeedCondition, date, duration, recording};
+use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
 use stormglass_sim::inputs;
 use toml::Spanned;
@@ -101,20 +103,41 @@ impl Setup {
         Setup::new(name, text, &file, folder).map_err(|mistake| mistake.message(name, text))
     }
 
+    /// Returns the kinds of faults that seeds aim at the sites of the node at this position, if it is a job.
+    pub(super) fn faults_of_job(&self, position: usize) -> Vec<Kind> {
+        let Storm { kinds, nodes, sequence, after, has_operator, .. } = &self.storm;
+        let is_swept = self.nodes[position].is_job
+            && nodes.contains(&position)
+            && sequence.is_empty()
+            && after.is_zero();
+        let is_allowed = |kind: &Kind| match kind {
+            Kind::Crashes => kinds.contains(kind) || kinds.contains(&Kind::CrashPoints),
+            Kind::PowerLosses => kinds.contains(kind),
+            // Only the operator runs a job again that has given up.
+            _ => {
+                *has_operator
+                    && (kinds.contains(kind) || *kind != Kind::FullDisks && kinds.contains(&Kind::Disks))
+            }
+        };
+        SWEPT_KINDS.into_iter().filter(|kind| is_swept && is_allowed(kind)).collect()
+    }
+
     fn new(name: &str, text: &[u8], file: &File, folder: &Path) -> Result<Setup, StoryFileError> {
         refuse_host_command(file, text, folder)?;
         validate_tables(file)?;
         let known: Vec<Host> = file.node.iter().flat_map(hosts).collect();
-        let members = |table: &str, groups: &[Group]| -> Result<Vec<Member>, StoryFileError> {
-            let member = |group: &Group, host| {
-                Member::new(file, group, host, &known, folder).map_err(|mut mistake| {
-                    mistake.text.insert_str(0, &format!("[[{table}]] `{}`: ", group.name.get_ref()));
-                    mistake
-                })
+        let members =
+            |table: &str, groups: &[Group], built: &[Member]| -> Result<Vec<Member>, StoryFileError> {
+                let member = |group: &Group, host| {
+                    Member::new(file, group, host, (&known, built), folder).map_err(|mut mistake| {
+                        mistake.text.insert_str(0, &format!("[[{table}]] `{}`: ", group.name.get_ref()));
+                        mistake
+                    })
+                };
+                groups.iter().flat_map(|group| hosts(group).map(move |host| member(group, host))).collect()
             };
-            groups.iter().flat_map(|group| hosts(group).map(move |host| member(group, host))).collect()
-        };
-        let (mut nodes, clients) = (members("node", &file.node)?, members("client", &file.client)?);
+        let mut nodes = members("node", &file.node, &[])?;
+        let clients = members("client", &file.client, &nodes)?;
         let storm = Storm::new(file, &nodes, &clients)?;
         let progress = file.check.as_ref().and_then(|table| table.get_ref().get(PROGRESS));
         if nodes.is_empty() {

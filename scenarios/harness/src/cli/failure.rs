@@ -15,6 +15,7 @@ use crate::report::html::TraceExcerpt;
 use crate::run::Catalog;
 use crate::support::{CommandError, CommandResult, link, print_note, shell_word, wrapped};
 use stormglass_checker::Sort;
+use stormglass_sim::chance::Overrides;
 
 /// A failed run, and what to do with it.
 pub(crate) struct FailureJob<'a> {
@@ -108,17 +109,18 @@ pub struct ShrunkFinding {
     pub text: String,
 }
 
-/// Repeats a failed run from its story file, and saves it as `NAME-SEED.json`. Then shrinks it within the budget
+/// Repeats a failed run with its overrides from its story file, and saves it as `NAME-SEED.json`. Then shrinks it within the budget
 /// `time`, unless that is zero.
 pub fn save_failure(
     stories: &Catalog,
-    mut outcome: RunResult,
+    (mut outcome, overrides): (RunResult, Overrides),
     folder: &Path,
     name: &str,
     workers: Workers,
     time: TimeBudget,
 ) -> CommandResult<SavedFailure> {
-    let request = RunRequest::new(&outcome.story, outcome.seed, None);
+    let request =
+        RunRequest { overrides: overrides.clone(), ..RunRequest::new(&outcome.story, outcome.seed, None) };
     // A run cannot be repeated if its process died, which leaves no digest, or it ran out of CPU time or memory.
     let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
     let story_kind = stories.file(&request.story).map_err(CommandError::Usage)?.profile();
@@ -131,7 +133,7 @@ pub fn save_failure(
     }
     let ids = ids_of(&outcome);
     let path = free_path(folder.join(format!("{name}-{}.json", request.seed)), &ids);
-    let finding = SavedRun::new(outcome, Default::default());
+    let finding = SavedRun::new(outcome, overrides);
     let text = if is_repeatable {
         finding.text_with_inputs_and_rate(stories, &path, Reproduction::default())?
     } else {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::progress::Progress;
 use super::publish::ReportOptions;
+use super::sweep::SweepExtent;
 use crate::campaign::{
     Campaign, CampaignEvent, CampaignPlan, CampaignResult, KnownFailures, Schedules, StoryTally, Timer,
     Workers,
@@ -21,22 +22,26 @@ use crate::support::{CommandError, CommandResult, interrupt, shell_word};
 /// Each program takes the place of a story in the results. A `program` argument is its index in `plan.stories`, and
 /// in the vectors below. *Known* failures are those that `--known` accepts.
 pub struct ExecCampaign {
-    plan: CampaignPlan,
+    pub(super) plan: CampaignPlan,
     /// Gives the counts and reports a name and a claim. It never runs.
     story: Story,
     known: KnownFailures,
-    reports: ReportOptions,
-    tallies: Vec<StoryTally>,
-    cpu_ms: Vec<u64>,
+    pub(super) reports: ReportOptions,
+    pub(super) tallies: Vec<StoryTally>,
+    pub(super) cpu_ms: Vec<u64>,
     /// The findings of each program, by the key of their failure.
     findings: Vec<BTreeMap<String, PathBuf>>,
-    timer: Timer,
+    pub(super) timer: Timer,
     /// What remains of `--cpu` for the programs that have not run.
-    cpu_left: Option<Duration>,
+    pub(super) cpu_left: Option<Duration>,
     /// Whether to omit the warning that a program ran no tests, because another program has some.
     pub allows_no_tests: bool,
     /// Whether a seed has given two different runs.
     pub is_nondeterministic: bool,
+    /// How far a sweep has come.
+    pub extent: Option<SweepExtent>,
+    /// The warnings about the test itself.
+    pub warnings: Vec<String>,
     _signals: interrupt::SignalGuard,
 }
 
@@ -81,6 +86,8 @@ impl ExecCampaign {
             cpu_left: cpu,
             allows_no_tests: false,
             is_nondeterministic: false,
+            extent: None,
+            warnings: Vec::new(),
             _signals: interrupt::catch(),
         })
     }
@@ -157,8 +164,8 @@ impl ExecCampaign {
     fn result(&self, end: Option<&EarlyEnd>) -> CampaignResult {
         let mut result =
             CampaignResult::new(self.plan.clone(), self.tallies.clone(), self.cpu_ms.iter().sum());
-        if let Some(end) = end {
-            result = result.ended_early(end.error.to_string());
+        if let Some(why) = end.map(|end| end.error.to_string()).or_else(|| self.extent.as_ref()?.obstacle()) {
+            result = result.ended_early(why);
         }
         result = result.accepting(&self.known);
         // All programs share the known failures, so one is unseen only if none of them has it.
@@ -189,6 +196,8 @@ impl ExecCampaign {
         let result = self.result(end.as_ref());
         let mut overview = Overview::new(&result, std::slice::from_ref(&self.story), None);
         overview.timer = Some(self.timer);
+        overview.sweep = self.extent.as_ref().map(SweepExtent::summary);
+        overview.warnings.extend_from_slice(&self.warnings);
         overview.resume = end.as_ref().map(|end| end.resume.clone());
         for (program, story) in overview.stories.iter_mut().enumerate() {
             story.name = &self.plan.stories[program];

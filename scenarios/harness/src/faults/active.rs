@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_sim::chance::Ratio;
-use stormglass_sim::fs::{Disk, FaultRule};
+use stormglass_sim::fs::{Disk, FaultRule, PowerLoss};
 use stormglass_sim::net::{Fate, Latency, LinkConfig, Rule, RuleId};
 use stormglass_sim::time::ClockFault;
 use stormglass_sim::{CrashPoint, Damage, NodeId, World};
@@ -34,8 +34,8 @@ pub(super) enum Effect {
     Clock(NodeId, ClockFault),
     /// The disk does not answer until this time.
     Stalled(NodeId, Duration),
-    /// The disk has no free block.
-    Full(NodeId),
+    /// The disk has only this number of free blocks left.
+    Full(NodeId, u64),
     SlowDisk(NodeId, Duration),
     /// The link stays cut, and heals when this effect ends. `ActiveEffects::cut` makes the cut itself.
     Cut([NodeId; 2]),
@@ -51,7 +51,7 @@ impl Effect {
         use Effect::*;
         match [self, other] {
             [Stalled(one, _), Stalled(other, _)]
-            | [Full(one), Full(other)]
+            | [Full(one, _), Full(other, _)]
             | [SlowDisk(one, _), SlowDisk(other, _)] => one == other,
             [SlowLink(one, _), SlowLink(other, _)] => one == other,
             [Clock(one, x), Clock(other, y)] => one == other && discriminant(&x) == discriminant(&y),
@@ -210,7 +210,7 @@ impl ActiveEffects {
                 }
                 world.link(from, to, config);
             }
-            Effect::Full(node) => world.disk(node, |disk| disk.leave_blocks(Some(0))),
+            Effect::Full(node, free) => world.disk(node, |disk| disk.leave_blocks(Some(free))),
             Effect::SlowDisk(node, delay) => world.disk(node, |disk| {
                 self.sync_latencies.borrow_mut().entry(node).or_insert(disk.config().sync);
                 disk.configure(|config| config.sync = Latency::Constant(delay));
@@ -240,7 +240,7 @@ impl ActiveEffects {
             Effect::Clock(node, _) => world.skew(node, ClockFault::Offset(0)),
             Effect::Lossy(link, Loss(_)) => self.apply(world, Effect::Lossy(link, Loss(Ratio::ZERO))),
             Effect::Lossy(link, _) => self.apply(world, Effect::Lossy(link, Copies(Ratio::ZERO))),
-            Effect::Full(node) => world.disk(node, |disk| disk.leave_blocks(None)),
+            Effect::Full(node, _) => world.disk(node, |disk| disk.leave_blocks(None)),
             Effect::SlowDisk(node, _) => {
                 if let Some(sync) = self.sync_latencies.borrow_mut().remove(&node) {
                     world.disk(node, |disk| disk.configure(|config| config.sync = sync));
@@ -322,6 +322,28 @@ pub(super) async fn fail_nth_operation(world: World, node: NodeId, kind: Kind, n
     let rule = world.disk(node, |disk| disk.fault(FaultRule::new(disk_fault(kind)).nth(nth)));
     end.await;
     world.disk(node, |disk| disk.remove_fault(rule));
+}
+
+/// Fails the next operation of this kind on a file, or below a directory.
+pub(super) fn fail_once_at(world: World, node: NodeId, kind: Kind, path: &str) {
+    world.disk(node, |disk| disk.fault(FaultRule::new(disk_fault(kind)).under(path).once()));
+}
+
+pub(super) fn fill_disk(world: World, node: NodeId) {
+    world.mark_fault(Kind::FullDisks.name().noun, node);
+    world.disk(node, |disk| disk.leave_blocks(Some(0)));
+}
+
+/// Ends what `fail_once_at` and `fill_disk` have begun.
+pub(crate) fn repair_disk(world: World, node: NodeId) {
+    world.disk(node, |disk| {
+        disk.clear_faults();
+        disk.leave_blocks(None);
+    });
+}
+
+pub(super) fn cut_power(world: World, node: NodeId, how: PowerLoss, salt: u64) {
+    world.power_off_losing(node, how, salt);
 }
 
 /// Changes a clock until the end of the storm.

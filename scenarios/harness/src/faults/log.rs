@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::sites::ReachedSite;
 use super::step::{EventPattern, Script};
 use crate::support::json::nanos;
 use crate::support::{is_default, span};
@@ -29,6 +30,8 @@ pub(crate) struct FaultLog {
     pub(crate) enabled: Vec<Kind>,
     /// The kind of each fault that was injected.
     pub(crate) struck: Vec<Kind>,
+    /// The fault sites that the run has reached, by a hash of each.
+    pub(crate) sites: BTreeMap<u64, ReachedSite>,
 }
 
 /// The reason why a fault in a fixed sequence was skipped.
@@ -105,6 +108,12 @@ pub struct AppliedFault {
     pub(super) divides_clients: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) command: Option<String>,
+    /// Whether it waited until the disk change of `after` had taken effect.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) follows_change: bool,
+    /// The blocks that a full disk had left.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) free_blocks: u64,
     /// Whether a random crash point caused this fault. If so, only a storm without random crash points repeats it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) is_at_crash_point: bool,

@@ -23,10 +23,10 @@ mod overlap_tests;
 mod past;
 pub(crate) mod plan;
 mod planner;
-mod rare_syncs;
 #[cfg(test)]
 mod replay_tests;
 pub(crate) mod shorten;
+pub(crate) mod sites;
 pub(crate) mod state;
 mod step;
 mod stragglers;

@@ -31,11 +31,12 @@ pub(super) struct PastEvents {
 }
 
 impl PastEvents {
-    pub(super) fn add(&mut self, event: &Event, servers: &[NodeId]) {
+    /// Returns whether it is a server's event, and the first of its shape.
+    pub(super) fn add(&mut self, event: &Event, servers: &[NodeId]) -> bool {
         if !servers.contains(&event.node) {
-            return;
+            return false;
         }
-        *self.counts.entry(event.shape).or_default() += 1;
+        let count = *self.counts.entry(event.shape).and_modify(|count| *count += 1).or_insert(1);
         if let Action::Changes { .. } = event.action {
             self.last_changes.insert(event.node, event.shape);
         }
@@ -52,6 +53,7 @@ impl PastEvents {
                 self.bytes += bytes;
             }
         }
+        count == 1
     }
 
     pub(super) fn count(&self, event: &Event) -> u64 {

@@ -45,6 +45,8 @@ pub(crate) struct StormView<'a> {
     pub(super) left: Duration,
     /// The number of writes that were acknowledged in it.
     pub(super) writes: u64,
+    /// The number of fault sites that the servers have reached.
+    pub(super) sites: u64,
     /// Whether `max_down` allows another outage.
     pub(super) has_room: bool,
     /// The event that has ended the planner's latest wait.

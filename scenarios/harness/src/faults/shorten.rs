@@ -57,6 +57,16 @@ impl Script {
         self.rates != before
     }
 
+    /// Returns whether it has crashes at a share of all syncs, which only findings of earlier formats do.
+    pub(crate) fn samples_syncs(&self) -> bool {
+        self.rates.crash_points.iter().any(|crashes| crashes.point == stormglass_sim::CrashPoint::Synced)
+    }
+
+    /// Removes all crashes at a rate.
+    pub(crate) fn remove_crash_points(&mut self) {
+        self.edit(|script| script.rates.crash_points.clear());
+    }
+
     /// Removes the loss of a lossy network, for a run that no longer has that condition.
     pub(crate) fn remove_lasting_loss(&mut self) {
         if self.rates.link == Some(crate::weather::lossy_link()) {
@@ -205,6 +215,8 @@ mod tests {
             divides_clients: false,
             command: None,
             is_at_crash_point: false,
+            follows_change: false,
+            free_blocks: 0,
         }
     }
 

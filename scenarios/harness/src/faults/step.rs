@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::{NodeId, World};
 
-use crate::support::is_default;
 use crate::support::json::{bits, nanos};
+use crate::support::{SmallRng, is_default};
 use crate::weather::{FaultRates, Kind, PartitionShape, Setting};
 
 /// All that the planners of one storm have decided. A finding stores it, and replays the storm from it.
@@ -56,6 +56,8 @@ pub(crate) enum PlanStep {
     Wait(Wait),
     /// Lets time pass. The next faults still count as responses to the latest event.
     Sleep(#[serde(with = "nanos")] Duration),
+    /// Lets the awaited disk change take effect. Its thread stays suspended.
+    Complete,
     /// Asks the story which server leads.
     FindLeader,
     /// Waits until another administrative action may begin.
@@ -99,6 +101,25 @@ pub(super) enum EventPattern {
     Send,
     /// A randomly chosen event. The script records it as `Like`, with the shape of the chosen event.
     Any(EventOdds),
+    /// A disk change at one of some randomly chosen sites. The script records it as `Like` too.
+    Site(SiteOdds),
+}
+
+/// A random choice of sites, by their shapes.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct SiteOdds {
+    #[serde(with = "bits")]
+    pub(super) salt: u64,
+    /// The chance of each site.
+    pub(super) percent: u64,
+    /// The sites that have had their turn.
+    pub(super) tried: Vec<u64>,
+}
+
+impl SiteOdds {
+    pub(super) fn admits(&self, shape: u64) -> bool {
+        SmallRng(self.salt ^ shape).percent(self.percent) && !self.tried.contains(&shape)
+    }
 }
 
 /// The probabilities with which a wait chooses an event. It considers only each node's first event of each shape, so
@@ -158,6 +179,9 @@ pub(crate) struct Fault {
     /// The exact extent of a fault of clocks or links.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) setting: Option<Setting>,
+    /// The blocks that a full disk has left when the fault begins.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) free_blocks: u64,
 }
 
 /// Who has asked for a fault.
@@ -253,6 +277,9 @@ impl Fault {
     /// stalls at any disk change, and a one-way partition blocks what the targets send.
     pub(super) const PLAIN: u64 = 2;
 
+    /// The value of `random` with which a disk fails one operation.
+    pub(super) const ONCE: u64 = 0;
+
     /// The value of `random` for a fault that has no details to decide.
     pub(super) const NO_DETAILS: u64 = 0;
 
@@ -270,6 +297,7 @@ impl Fault {
             command,
             awaits_ready,
             setting,
+            free_blocks: 0,
         }
     }
 }

@@ -69,6 +69,13 @@ pub mod cluster {
     pub use crate::cluster::engine::*;
 }
 
+/// The sweep of the fault sites of a command.
+pub mod sweep {
+    pub use crate::cli::sweep::SweepExtent;
+    pub use crate::faults::sites::relative_path;
+    pub use crate::sweep::{SWEPT_KINDS, SiteTrial, SiteTrials, Sweeper};
+}
+
 /// The rule that decides whether a system has recovered.
 pub mod recovery {
     pub use crate::recovery::*;

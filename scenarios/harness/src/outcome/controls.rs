@@ -37,6 +37,9 @@ pub struct Controls {
     /// The settings that the rehearsal has drawn. Others may build another system.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) settings: BTreeMap<String, String>,
+    /// The fault sites of each job, by the name of its node.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) surveys: BTreeMap<String, super::survey::Survey>,
 }
 
 impl Controls {

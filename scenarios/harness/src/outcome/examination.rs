@@ -151,6 +151,9 @@ pub(crate) struct RehearsalReport {
     pub(crate) executed: Vec<String>,
     /// The experiments that complete the rehearsal.
     pub(crate) experiments: Vec<Experiment>,
+    /// The fault sites of each command that is swept, by the name of its node.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) surveys: BTreeMap<String, super::survey::Survey>,
 }
 
 /// What an execution with faults could not decide by itself, and the facts from which excuses follow.

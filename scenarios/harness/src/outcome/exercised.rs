@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::is_default;
 
+/// The most fault sites that a campaign counts. Generated names that no rule masks would add sites without end.
+const MAX_SITES: usize = 1000;
+
 /// Counts by the name of a setting or dimension, and then by its value.
 type CountsByValue = BTreeMap<String, BTreeMap<String, ValueCounts>>;
 
@@ -22,6 +25,9 @@ pub(crate) struct UsageCounts {
     /// The runs in which each enabled kind of fault struck.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) faults: BTreeMap<String, u64>,
+    /// The runs in which a fault struck each fault site that some run has reached.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) sites: BTreeMap<String, u64>,
     /// The runs in which each action succeeded.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) actions: BTreeMap<String, u64>,
@@ -97,10 +103,15 @@ impl UsageCounts {
         }
         for (sums, counts) in [
             (&mut self.faults, &other.faults),
+            (&mut self.sites, &other.sites),
             (&mut self.actions, &other.actions),
             (&mut self.operations, &other.operations),
         ] {
             counts.iter().for_each(|(name, count)| *sums.entry(name.clone()).or_default() += count);
+        }
+        // Drop the names that sort last, so that the result does not depend on the order of the runs.
+        while self.sites.len() > MAX_SITES {
+            self.sites.pop_last();
         }
     }
 }

@@ -23,6 +23,7 @@ mod setting_rules;
 mod signature;
 mod story_kind;
 mod stuck_node;
+pub(crate) mod survey;
 mod symptoms;
 mod tested;
 pub(crate) mod verdict;

@@ -103,7 +103,13 @@ impl RunResult {
             repeats_setup: None,
             survives_outage: None,
             settings: self.settings.clone(),
+            surveys: self.examination.rehearsal.surveys.clone(),
         }
+    }
+
+    /// Returns the fault sites of the only command, if the run has listed them.
+    pub fn survey(&self) -> Option<&super::survey::Survey> {
+        self.examination.rehearsal.surveys.values().next()
     }
 
     /// Returns whether the run has reached its last checks, or the time at which it was to be cut off.

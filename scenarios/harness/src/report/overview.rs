@@ -28,6 +28,8 @@ pub(crate) struct Overview<'a> {
     pub(crate) warnings: Vec<String>,
     /// The result of replaying the corpus of saved findings, if it is short enough for the last line.
     pub(crate) corpus: Option<String>,
+    /// How many of its sites a sweep has tried.
+    pub(crate) sweep: Option<String>,
     /// The command that continues the campaign, if it has ended early.
     pub(crate) resume: Option<String>,
     /// The `rehearse` command to suggest if a test does not work even without faults.
@@ -78,7 +80,7 @@ impl<'a> Overview<'a> {
         let pins = PinnedSettings::arguments(&result.plan.settings);
         let rehearse = unready.map(|tally| command(&format!("rehearse {}{pins}", shell_word(&tally.story))));
         let warnings = result.notices().collect();
-        Overview { result, stories, warnings, rehearse, timer: None, corpus: None, resume: None }
+        Overview { result, stories, warnings, rehearse, timer: None, corpus: None, sweep: None, resume: None }
     }
 
     pub(crate) fn status(&self) -> OverallStatus {

@@ -87,6 +87,7 @@ impl Overview<'_> {
         let mut text = next.map(|next| format!("next: {}\n", printable(next).cyan())).unwrap_or_default();
         text.extend(self.resume.as_ref().map(|resume| format!("resume: {}\n", resume.cyan())));
         let corpus = self.corpus.as_ref().map(|corpus| format!("; corpus: {corpus}")).unwrap_or_default();
+        let sweep = self.sweep.as_ref().map(|sweep| format!("; {sweep}")).unwrap_or_default();
         let mut took = String::new();
         if let Some(times) = self.timer.map(|timer| timer.read()) {
             took = format!("; took {}", real_time(times.real));
@@ -94,7 +95,7 @@ impl Overview<'_> {
                 took += &format!(" ({} of CPU time)", real_time(times.cpu));
             }
         }
-        text + &verdict_line("result", self.status(), &(self.totals() + &corpus + &took))
+        text + &verdict_line("result", self.status(), &(self.totals() + &corpus + &sweep + &took))
     }
 
     /// Returns the numbers of passed and failed runs, and of distinct failures.
@@ -107,7 +108,9 @@ impl Overview<'_> {
 
     /// Lists what was never tested: as much as fits on one line, or all of it with `--verbose`.
     fn never_tested(&self, detail: SummaryDetail) -> String {
-        let items = self.result.never_tested();
+        let mut items = self.result.never_tested();
+        // Each story counts its sites.
+        items.retain(|item| detail.is_verbose || !item.is_site());
         if items.is_empty() {
             return String::new();
         }
@@ -178,6 +181,7 @@ impl StoryOverview<'_> {
             let errors = brief_error_lines(&self.tally.tested);
             text.extend(self.checked().iter().chain(&errors).map(|text| format!("  {}\n", printable(text))));
         }
+        text.extend(self.sites().filter(|_| lists_checks || detail.is_verbose).map(|text| line(&text, 2)));
         if !detail.is_verbose {
             text.extend(excuse_lines(&self.tally.tested).map(|text| line(&text, 2)));
         }
@@ -207,6 +211,13 @@ impl StoryOverview<'_> {
             }
         }
         parts.join(", ")
+    }
+
+    /// Counts the fault sites, if the runs have reached any.
+    fn sites(&self) -> Option<String> {
+        let sites = &self.tally.tested.exercised.sites;
+        let struck = sites.values().filter(|runs| **runs > 0).count();
+        (!sites.is_empty()).then(|| format!("fault sites: {} reached, {struck} struck", sites.len()))
     }
 
     /// Names as many of the checks that ran as fit on a line, or else quotes the story's claim.

@@ -39,6 +39,9 @@ pub(super) fn of(
     for &kind in &context.faults.log().enabled {
         usage.faults.insert(kind.written(), has_struck(kind, &context.faults.log().struck, activity).into());
     }
+    for site in context.faults.log().sites.values() {
+        *usage.sites.entry(site.name.clone()).or_default() |= u64::from(site.is_struck);
+    }
     let actions = context.faults.actions();
     for name in actions.all.keys().chain(actions.counts.keys()) {
         usage.actions.insert(name.clone(), actions.counts.get(name).is_some_and(|it| it.ok > 0).into());

@@ -62,7 +62,9 @@ impl<H: Host> Runner<H> {
         }
         let mut first = self.execute(request);
         if !first.result.examination.suspicions.raise_doubts(first.result.verdict) {
-            first.result.examination = Default::default();
+            // Only the survey of a sweep is of use to the caller.
+            let examination = std::mem::take(&mut first.result.examination);
+            first.result.examination.rehearsal.surveys = examination.rehearsal.surveys;
             return first;
         }
         let mut request = RunRequest { may_branch: false, loops: Vec::new(), ..first.request.clone() };

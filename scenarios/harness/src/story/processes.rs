@@ -6,6 +6,7 @@ use super::stage::Stage;
 use crate::outcome::verdict::{
     self, ChildExit, ChildRecord, Expectation, Hang, PriorFault, Process, ProcessEnd, ProcessKind,
 };
+use crate::outcome::{Failure, Verdict, Violation};
 
 /// A handle for recording the starts and exits of one process. Clones update the same record.
 #[derive(Clone)]
@@ -74,6 +75,14 @@ impl ProcessLog {
         } else {
             evidence.end_with(failures);
         }
+    }
+
+    /// Returns the failures that an unsuccessful end would be, without recording it. `details` ends their witness.
+    pub fn failures_of(&self, end: &ProcessEnd, details: &str) -> Vec<Failure> {
+        let role = self.role();
+        let witness = format!("{role} ended with {}{}{details}", end.exit, end.output);
+        let violation = Violation::new("claim", format!("{role} exits with 0"), witness);
+        Failure::new(Verdict::Safety, violation).split(end.symptoms.clone().identities(&role, end.exit))
     }
 
     /// Returns the stage of the process.

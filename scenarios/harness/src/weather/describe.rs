@@ -39,10 +39,9 @@ impl FaultPlan {
             lines.push(format!("clocks: {periodic}: jumps up to {jump}, drift up to {drift} ppm{freezes}"));
         }
         for crashes in &self.rates.crash_points {
-            let PointCrashes { point, lasts, power, prefers_rare_from, .. } = crashes;
+            let PointCrashes { point, lasts, power, .. } = crashes;
             let outage = if *power { "power losses" } else { "crashes" };
             let place = match point {
-                CrashPoint::Synced if prefers_rare_from.is_some() => "right after a rare fsync",
                 CrashPoint::Synced => "right after an fsync",
                 CrashPoint::Replying => "right before a reply",
             };

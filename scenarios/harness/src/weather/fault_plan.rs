@@ -149,19 +149,16 @@ fn draw_disks(kinds: &EnabledKinds, weather: &Weather) -> Vec<DiskRate> {
     rates
 }
 
-/// Draws the crashes right after a sync and right before a reply. They may be power losses if the weather has those.
+/// Draws the crashes right before a reply. They may be power losses if the weather has those.
 fn draw_crash_points(kinds: &EnabledKinds, weather: &Weather) -> Vec<PointCrashes> {
-    let draw = |point: CrashPoint| {
-        let stream = kinds.stream_if_enabled(RandomStream::Kind(point.into()))?;
-        Some(PointCrashes {
-            point,
-            per_million: stream.log_uniform(5e3, 5e5) as u64,
-            lasts: draw_duration(stream, Duration::from_millis(10), Duration::from_secs(3)),
-            power: weather.has(Kind::PowerLosses) && stream.chance(Ratio::percent(50)),
-            prefers_rare_from: None,
-        })
-    };
-    [CrashPoint::Synced, CrashPoint::Replying].into_iter().filter_map(draw).collect()
+    let point = CrashPoint::Replying;
+    Vec::from_iter(kinds.stream_if_enabled(RandomStream::Kind(point.into())).map(|stream| PointCrashes {
+        point,
+        per_million: stream.log_uniform(5e3, 5e5) as u64,
+        lasts: draw_duration(stream, Duration::from_millis(10), Duration::from_secs(3)),
+        power: weather.has(Kind::PowerLosses) && stream.chance(Ratio::percent(50)),
+        prefers_rare_from: None,
+    }))
 }
 
 /// The probability with which each kind of fault exists in a run (Groce et al., "Swarm Testing", ISSTA 2012).

@@ -278,7 +278,7 @@ impl Weather {
         self.with(Kind::Disks)
     }
 
-    /// Adds crashes right after an fsync and right before a reply, which become rarer during the storm. If
+    /// Adds crashes right before and after changes of the disk, such as an fsync, and right before a reply. If
     /// there are power losses, some of them are power losses.
     pub fn crash_points(self) -> Weather {
         self.with(Kind::CrashPoints)

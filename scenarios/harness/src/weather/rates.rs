@@ -39,7 +39,8 @@ pub(crate) struct PointCrashes {
     pub(crate) lasts: Duration,
     /// Whether the server also loses power, and so may lose unsynced data.
     pub(crate) power: bool,
-    /// If set, crashes begin at this time of the storm, and the number of similar syncs divides their probability.
+    /// Stored findings may have this key. It is carried along, and never read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) prefers_rare_from: Option<Duration>,
 }
 
@@ -62,11 +63,8 @@ impl FaultRates {
         }
         self.disks.retain(|rate| weather.has(rate.kind));
         self.recoveries.retain(|rate| weather.has(rate.kind));
-        self.crash_points.retain(|crashes| {
-            // Crashes at rare syncs are also planned for a weather that has only crashes or power losses.
-            let may_be_planned = crashes.prefers_rare_from.is_some() || weather.has(Kind::CrashPoints);
-            may_be_planned && weather.may_repeat(crashes.kind())
-        });
+        self.crash_points
+            .retain(|crashes| weather.has(Kind::CrashPoints) && weather.may_repeat(crashes.kind()));
     }
 }
 

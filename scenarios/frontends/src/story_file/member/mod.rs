@@ -93,6 +93,7 @@ pub(super) fn pace(group: &Group, default: Pace) -> Pace {
 }
 
 /// A program with its arguments.
+#[derive(Clone)]
 pub(super) struct Command {
     /// The program as the story names it.
     pub(super) name: String,
@@ -218,11 +219,12 @@ impl Reader<'_> {
 }
 
 impl Member {
+    /// `built` has the members of `nodes`, unless this is one of them.
     pub(super) fn new(
         file: &File,
         group: &Group,
         host: Host,
-        nodes: &[Host],
+        (nodes, built): (&[Host], &[Member]),
         folder: &Path,
     ) -> Result<Member, StoryFileError> {
         let in_group = |why| StoryFileError::at(&group.name, why);
@@ -290,12 +292,32 @@ impl Member {
             environment,
             host,
         };
+        if let Some(node) = on.and_then(|at| built.get(at)) {
+            member.move_in_with(node);
+        }
         if let Some(base) = base {
             member.inherit(base, group, folder).map_err(|why| StoryFileError::at(&group.name, why))?;
         }
         member.detect_announcement();
         member.ready = member.ready.take().or_else(|| member.healthcheck());
         Ok(member)
+    }
+
+    /// Gives a client the variables, the `PATH` and the user of the node on which it runs, unless it has its own.
+    fn move_in_with(&mut self, node: &Member) {
+        for (name, value) in &node.environment {
+            self.environment.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+        self.user = node.user;
+        if node.base.is_none() {
+            let programs = [&node.run].into_iter().chain(&node.readable.programs).chain(node.all_commands());
+            self.readable.programs.extend(programs.cloned());
+            self.readable.paths.extend_from_slice(&node.readable.paths);
+        }
+    }
+
+    pub(super) fn working_directory(&self) -> &str {
+        self.base.as_ref().map_or(WORKING_DIRECTORY, |base| &base.folder)
     }
 
     /// Returns all programs that it may run.

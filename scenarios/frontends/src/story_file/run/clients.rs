@@ -114,12 +114,20 @@ impl Client {
             stopped.set(end.exit == Exit::Stopped);
             log.ended(ProcessEnd { output: end.output + run.output.advice(), ..end });
         });
-        let client = match server {
-            Some(server) => {
+        // The node of a job goes down with it, so a client that comes later has to start the node again.
+        let job = member
+            .on
+            .map(|at| &nodes[at])
+            .filter(|node| node.service.is_done.get() || node.member.is_job && member.phase == Phase::Final);
+        let client = match (server, job) {
+            (_, Some(node)) => {
+                client(node.id, task::spawn(node.clone().run_after_job(program)).map(drop).boxed_local())
+            }
+            (Some(server), None) => {
                 let job = world.run_on(server, program);
                 Client { job: Some(job.clone()), ..client(server, job.wait().map(drop).boxed_local()) }
             }
-            None => {
+            (None, None) => {
                 let host = start_host(world, &member.host.name, program, input);
                 client(host, world.wait(host).map(drop).boxed_local())
             }

@@ -34,8 +34,10 @@ pub(super) fn seeds(setup: &Setup) -> SharedStarts {
             || node.announces != Announces::No
     };
     let waits = setup.nodes.iter().any(is_awaited) || setup.clients.iter().any(|it| it.phase == Phase::Setup);
+    // A job gets the fault of its seed from its first start on.
+    let has_swept_job = (0..setup.nodes.len()).any(|position| !setup.faults_of_job(position).is_empty());
     match setup.seeds_per_start {
-        _ if setup.conditions.contains(&SeedCondition::FormingCluster) => {
+        _ if setup.conditions.contains(&SeedCondition::FormingCluster) || has_swept_job => {
             SharedStarts { seeds: 1, interleaved: 1 }
         }
         None if waits && !setup.settings.is_empty() => STARTS_WITH_SETTINGS,

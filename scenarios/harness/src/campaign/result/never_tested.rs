@@ -21,6 +21,7 @@ enum UntestedKind {
     Setting,
     Condition,
     Fault,
+    Site,
     Action,
     Operation,
     Assertion,
@@ -56,12 +57,17 @@ impl UntestedItem {
             UntestedKind::Setting => format!("setting {name}"),
             UntestedKind::Condition => format!("condition {name}"),
             UntestedKind::Fault => format!("fault {name}"),
+            UntestedKind::Site => format!("fault site `{name}`"),
             UntestedKind::Action => format!("action {name}"),
             UntestedKind::Operation => format!("operation {name}"),
             // The name of an assertion is a sentence, which would read as a statement.
             UntestedKind::Assertion => format!("reaching \"{name}\""),
             UntestedKind::Function => format!("function {name}"),
         }
+    }
+
+    pub(crate) fn is_site(&self) -> bool {
+        matches!(self.kind, UntestedKind::Site)
     }
 
     /// Returns the name of an assertion that was not reached.
@@ -132,6 +138,7 @@ fn of_story(tally: &StoryTally) -> Vec<UntestedItem> {
     let is_duplicate = |name: &String| tally.tested.missed.contains_key(name);
     for (kind, counts) in [
         (UntestedKind::Fault, &exercised.faults),
+        (UntestedKind::Site, &exercised.sites),
         (UntestedKind::Action, &exercised.actions),
         (UntestedKind::Operation, &exercised.operations),
         (UntestedKind::Assertion, &tally.seen),

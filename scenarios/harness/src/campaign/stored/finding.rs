@@ -9,6 +9,7 @@ use stormglass_sim::chance::Overrides;
 
 use super::{FINDING_FORMAT, Outcome};
 use crate::campaign::{self, RunRequest, build, write_atomically};
+use crate::faults::Script;
 use crate::outcome::is_default;
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
@@ -98,6 +99,15 @@ impl campaign::SavedRun {
             && !run.steps.is_empty()
         {
             *request = request.clone().with_steps(run.steps.clone());
+        }
+        // Up to format 9, a script may crash servers at random syncs. The faults that took effect say at which.
+        if let Some(run) = &self.expected
+            && request.rules.scripts.iter().any(Script::samples_syncs)
+        {
+            request.rules.scripts.iter_mut().for_each(Script::remove_crash_points);
+            let mut steps = run.steps.clone();
+            steps.iter_mut().for_each(|step| step.is_at_crash_point = false);
+            *request = request.clone().with_steps(steps);
         }
         // Up to format 5, these made-up streams marked a finding that was shrunk from one of an earlier format.
         for marker in ["before format 5", "interleaved starts", "shared start"] {

@@ -1,17 +1,16 @@
-//! Crashes servers at *crash points*, right after an fsync or before a reply, which random times rarely hit.
+//! Crashes native servers right before they reply to a call, which random times rarely hit.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::rc::Rc;
 
 use futures::StreamExt;
 use futures::channel::mpsc;
-use stormglass_sim::NodeId;
 use stormglass_sim::chance::{Ratio, Stream};
+use stormglass_sim::{CrashPoint, NodeId};
 
 use super::wait::FaultTrigger;
 use super::{Injector, TrackState};
 use crate::faults::active::{self, AppliedEffects, Effect};
-use crate::faults::rare_syncs::SyncCounts;
 use crate::faults::step::{Fault, FaultOrigin, FaultTargets, Script};
 use crate::support::{RandomStream, is_kept_by_shrinker};
 use crate::weather::{Kind, PointCrashes, about};
@@ -24,31 +23,21 @@ struct CrashedServer {
 }
 
 impl Injector {
-    /// Crashes servers at crash points, and restarts them. The simulator asks a callback at each point, which cannot
+    /// Crashes servers before replies, and restarts them. The simulator asks a callback at each reply, which cannot
     /// wait. So the callback sends each crashed server to `finish_crash`.
     pub(super) async fn crash_at_points(self: &Rc<Self>, script: &Script) {
-        let (world, plan) = (self.world, script.rates.crash_points.clone());
-        if plan.is_empty() {
-            return;
-        }
-        let streams: Vec<_> = plan.iter().map(|crashes| self.timing_stream(crashes)).collect();
-        let probabilities: Vec<_> = plan.iter().map(|crashes| Cell::new(crashes.probability())).collect();
-        let (this, syncs) = (self.clone(), RefCell::new(SyncCounts::default()));
+        let (world, all) = (self.world, &script.rates.crash_points);
+        let Some(&crashes) = all.iter().find(|crashes| crashes.point == CrashPoint::Replying) else { return };
+        let (this, stream, probability) =
+            (self.clone(), self.timing_stream(&crashes), Cell::new(crashes.probability()));
         let (sender, crashed) = mpsc::unbounded();
         active::crash_if(world, move |server, point| {
-            let Some(index) = plan.iter().position(|crashes| crashes.point == point) else { return false };
-            let (crashes, probability) = (plan[index], &probabilities[index]);
-            // The number of similar syncs so far divides the probability, so that rare syncs are preferred.
-            let similar = match crashes.prefers_rare_from {
-                Some(_) => syncs.borrow_mut().add(server, &world.synced_path(server).unwrap_or_default()),
-                None => 1,
-            };
             // Stay within `max_down`, and add no fault while the check `progress` waits for a stalled majority.
-            let may_crash = crashes.prefers_rare_from.is_none_or(|from| this.now() >= from)
+            let may_crash = point == crashes.point
                 && this.topology.servers.contains(&server)
                 && this.has_room_for(server, Kind::Crashes)
                 && !this.is_suspended();
-            if !may_crash || !streams[index].chance(Ratio::from_f64(probability.get() / f64::from(similar))) {
+            if !may_crash || !stream.chance(Ratio::from_f64(probability.get())) {
                 return false;
             }
             // Crashes become rarer, so that servers make progress.
@@ -70,7 +59,7 @@ impl Injector {
         let lasts = about(self.timing_stream(&crashes), crashes.lasts);
         let targets = FaultTargets::at(self.world, &[server]);
         let fault = Fault::new(crashes.kind(), targets, lasts, Fault::NO_DETAILS);
-        let trigger = Some(FaultTrigger::Point(crashes.point));
+        let trigger = Some(FaultTrigger::Reply);
         let track = &mut TrackState { trigger, ..TrackState::default() };
         drop(reservation);
         // The server is already down, and `Fixed` keeps the injector from skipping the fault and its restart.

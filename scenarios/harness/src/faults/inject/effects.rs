@@ -156,8 +156,9 @@ impl Injector {
                 vec![Effect::Stalled(node, world.now() + left)]
             }
             Kind::FullDisks => {
-                self.trace_fault(due, node, &format!("its disk is full for {}", span(left)));
-                vec![Effect::Full(node)]
+                let nearly = if due.fault.free_blocks > 0 { "nearly " } else { "" };
+                self.trace_fault(due, node, &format!("its disk is {nearly}full for {}", span(left)));
+                vec![Effect::Full(node, due.fault.free_blocks)]
             }
             Kind::Resets if due.is_drawn() && !due.fault.targets.others.is_empty() => {
                 return due

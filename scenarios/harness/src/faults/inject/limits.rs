@@ -63,7 +63,7 @@ impl Injector {
             return true;
         }
         // A spared file, such as a lock file, is one whose change must not trigger a crash.
-        let is_at_spared_file = matches!(due.trigger, Some(FaultTrigger::Event { .. }))
+        let is_at_spared_file = due.trigger.as_ref().and_then(FaultTrigger::event).is_some()
             && self.past.borrow().at_spared_file.contains(&node);
         self.world.is_up(node) && has_room() && !(kind.restarts() && is_at_spared_file)
     }

@@ -234,7 +234,10 @@ impl Injector {
     /// Adds the events of the servers to the past, until the result is dropped.
     fn count_events(self: Rc<Self>) -> impl Sized {
         next_event(Box::new(move |event| {
-            self.past.borrow_mut().add(event, &self.topology.servers);
+            let mut past = self.past.borrow_mut();
+            if past.add(event, &self.topology.servers) && !past.changes_spared_file(event) {
+                self.shared.borrow_mut().record.reach_site_of(event);
+            }
             // Accept no event, so that this callback sees all of them.
             false
         }))
@@ -299,6 +302,7 @@ impl Injector {
                 track.occurrence = None;
                 self.sleep_until(self.now() + time).await;
             }
+            PlanStep::Complete => self.complete(track).await,
             PlanStep::FindLeader => _ = self.find_leader(&self.topology.possible_leaders(self.world)).await,
             PlanStep::AwaitTurn => {
                 track.forget_wait();
@@ -344,6 +348,7 @@ impl Injector {
             now: self.now(),
             left: self.time_left(),
             writes: self.writes(),
+            sites: self.shared.borrow().record.sites.len() as u64,
             has_room: self.members_down().len() < self.max_down,
             event: track.trigger.as_ref().and_then(FaultTrigger::event),
             reported_leader: self.reported_leader(),

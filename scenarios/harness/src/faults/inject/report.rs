@@ -4,8 +4,8 @@ use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
 
-use stormglass_sim::activity::{Action, DiskOperation};
-use stormglass_sim::{CrashPoint, NodeId};
+use stormglass_sim::NodeId;
+use stormglass_sim::activity::Action;
 
 use super::roles::ReportedLeader;
 use super::wait::FaultTrigger;
@@ -37,6 +37,12 @@ impl Injector {
             self.shared.borrow_mut().record.struck.push(Kind::CrashPoints);
         }
         self.shared.borrow_mut().record.struck.push(due.fault.kind);
+        if let Some(event) = due.trigger.as_ref().and_then(FaultTrigger::event)
+            && (due.fault.kind.restarts() || due.fault.kind.fails_disk())
+            && targets.contains(&event.node)
+        {
+            self.shared.borrow_mut().record.strike_site(event.shape);
+        }
         // Periodic faults get no entries, since reports give only their rates.
         let mut index = None;
         if due.fault.origin != FaultOrigin::Periodic {
@@ -109,8 +115,8 @@ impl Injector {
     fn circumstances(&self, due: &DueFault, targets: &[NodeId]) -> Option<AppliedFault> {
         let Fault { kind, random, shape, divides_clients, .. } = due.fault;
         let storm = self.script_index?;
-        let (mut at, mut after) = (self.now(), due.after.clone());
-        let is_at_crash_point = matches!(due.trigger, Some(FaultTrigger::Point(_)));
+        let mut after = due.after.clone();
+        let is_at_crash_point = matches!(due.trigger, Some(FaultTrigger::Reply));
         if !is_at_crash_point && !due.is_drawn() {
             return None;
         }
@@ -118,10 +124,6 @@ impl Injector {
         if is_at_crash_point
             && let Some(change) = targets.first().and_then(|node| self.wait_for_last_change(*node))
         {
-            // A crash keeps the page cache, so it has the same effect at the beginning of a sync as at its end.
-            if kind == Kind::Crashes && matches!(due.trigger, Some(FaultTrigger::Point(CrashPoint::Synced))) {
-                at = change.to.at;
-            }
             after = Some(change);
         }
         // A reported leader counts only if it was looked up in the planner's current round. Otherwise guess it.
@@ -133,8 +135,10 @@ impl Injector {
             storm,
             kind,
             is_at_crash_point,
-            at,
+            at: self.now(),
             after,
+            follows_change: matches!(due.trigger, Some(FaultTrigger::Completed(_))),
+            free_blocks: due.fault.free_blocks,
             until: None,
             end: self.now() + self.time_left_of(due),
             targets: indices(targets),
@@ -153,24 +157,20 @@ impl Injector {
     pub(super) fn describe(&self, trigger: &FaultTrigger) -> String {
         let (event, delay) = match trigger {
             FaultTrigger::Sync(_) => return ", as it began a sync".to_owned(),
-            FaultTrigger::Point(CrashPoint::Synced) => return ", right after an fsync".to_owned(),
-            FaultTrigger::Point(CrashPoint::Replying) => return ", right before a reply".to_owned(),
+            FaultTrigger::Completed(event) => (event, Duration::ZERO),
+            FaultTrigger::Reply => return ", right before a reply".to_owned(),
             FaultTrigger::Event { event, at } => (event, self.world.now() - *at),
         };
         let action = match &event.action {
             Action::Printed(line) => format!("printed \"{line:.160}\""),
             Action::Connects(to) => format!("connected to {}", self.world.name(*to)),
             Action::Sent { to, bytes } => format!("sent {bytes} bytes to {}", self.world.name(*to)),
-            Action::Changes { operation, path } => {
-                let verb = match operation {
-                    DiskOperation::Create => "create",
-                    DiskOperation::Write => "write",
-                    DiskOperation::Truncate => "truncate",
-                    DiskOperation::Sync => "sync",
-                    DiskOperation::Rename => "rename",
-                    DiskOperation::Remove => "remove",
-                };
-                return printable(&format!(", before {} could {verb} {path}", self.world.name(event.node)));
+            Action::Changes { operation, path, .. } => {
+                let (name, verb) = (self.world.name(event.node), operation.verb());
+                return printable(&match trigger {
+                    FaultTrigger::Completed(_) => format!(", right after {name}'s `{verb} {path}`"),
+                    _ => format!(", before {name} could {verb} {path}"),
+                });
             }
         };
         let when = if delay.is_zero() { "right".to_owned() } else { span(delay) };

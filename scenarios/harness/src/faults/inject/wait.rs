@@ -8,8 +8,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::channel::oneshot;
+use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Action, Event, LogLevel, include_native_nodes, next_event_down_to};
-use stormglass_sim::{CrashPoint, NodeId};
 
 use super::{Injector, TrackState, before};
 use crate::faults::log::{AwaitedEvent, FinishedWait, SkipReason, StormPosition, TOLERANCE};
@@ -42,15 +42,17 @@ fn constant_words(line: &str) -> impl Iterator<Item = &str> {
 pub(super) enum FaultTrigger {
     /// This server has begun a sync.
     Sync(NodeId),
-    /// A server has crashed right after a sync or right before a reply.
-    Point(CrashPoint),
+    /// A server has crashed right before a reply.
+    Reply,
     /// A log line, disk change, connection or message, with its virtual time.
     Event { event: Event, at: Duration },
+    /// This disk change has just taken effect.
+    Completed(Event),
 }
 
 impl FaultTrigger {
     pub(super) fn event(&self) -> Option<&Event> {
-        if let Self::Event { event, .. } = self { Some(event) } else { None }
+        if let Self::Event { event, .. } | Self::Completed(event) = self { Some(event) } else { None }
     }
 }
 
@@ -104,11 +106,21 @@ impl Injector {
                 }
                 None
             }
-            EventPattern::Any(_) => {
+            EventPattern::Any(_) | EventPattern::Site(_) => {
                 let targets = FaultTargets::at(self.world, event.map(|event| event.node).as_slice());
                 Some(Wait { event: event.map(|event| EventPattern::Like(event.shape)), targets, ..wait })
             }
             _ => None,
+        }
+    }
+
+    /// Lets the disk change that a track has awaited take effect, and keeps its thread suspended.
+    pub(super) async fn complete(&self, track: &mut TrackState) {
+        let Some(change) = track.occurrence.take() else { return };
+        track.occurrence =
+            before(self.sleep_until(self.now() + TOLERANCE), change.complete()).await.flatten();
+        if let Some(completed) = &track.occurrence {
+            track.trigger = Some(FaultTrigger::Completed(completed.event.clone()));
         }
     }
 
@@ -169,6 +181,7 @@ impl Injector {
                     tried.borrow_mut().insert((event.node, event.shape))
                         && past.draw_is_trigger(odds, event, servers)
                 }
+                (EventPattern::Site(odds), Action::Changes { .. }) => odds.admits(event.shape),
                 (EventPattern::Like(shape) | EventPattern::Shape(shape), _) => *shape == event.shape,
                 _ => false,
             }

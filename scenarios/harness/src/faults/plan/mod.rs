@@ -15,6 +15,7 @@ mod rare;
 mod reconnection;
 pub(crate) mod repeat;
 mod rotation;
+mod sites;
 mod strategy;
 mod takeovers;
 pub(crate) mod timeline;

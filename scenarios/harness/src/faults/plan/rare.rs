@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::timeline::{TimedFault, Timeline};
-use super::{PlanInputs, StormPlan, StormTimes, administration, pick_kind};
+use super::{PlanInputs, StormPlan, StormTimes, administration, pick_kind, sites};
 use crate::faults::step::{Fault, FaultTargets, ServerOrder};
 use crate::support::{RandomStream, SmallRng};
 use crate::weather::{FaultPlan, Kind, Weather, draw_duration};
@@ -17,6 +17,9 @@ const KINDS: &[Kind] = {
 
 /// The variant of a disk error that fails a fifth of the operations, so that a server which retries one gets through.
 const SOME_OPERATIONS: u64 = 1;
+
+/// The percentage of a single server's seeds that also aim at sites, in the second half of the storm.
+const WITH_SITES: u64 = 60;
 
 impl StormPlan {
     /// Returns whether a weather has faults of which one or two make a storm, unlike the loss of single messages.
@@ -55,7 +58,10 @@ impl StormPlan {
             faults.push(TimedFault::new(at, Fault::new(kind, targets, lasts, rng.below(u64::MAX))));
             at += lasts + rng.divide_by_up_to(storm / 10, 32);
         }
+        let aims_at_sites = weather.has(Kind::CrashPoints) && topology.servers.len() == 1;
+        let late = StormTimes { onset: storm / 2, scale: storm, storm };
         let mut planners = vec![Timeline::boxed(faults)];
+        planners.extend(sites::draw(context, late, if aims_at_sites { WITH_SITES } else { 0 }));
         // Actions build up state too, so they run, but no fault interrupts them.
         let others = Kind::all().filter(|kind| !matches!(kind, Kind::Commands | Kind::Membership));
         let only_actions =

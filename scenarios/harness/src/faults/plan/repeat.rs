@@ -65,6 +65,8 @@ enum FaultPart {
     Await(FinishedWait),
     /// Notes that this position of the recorded run has been reached. Later times count from it.
     Anchor(StormPosition),
+    /// Lets the awaited disk change take effect.
+    Complete,
     Begin,
     End,
 }
@@ -101,14 +103,19 @@ fn agenda(faults: &[AppliedFault]) -> VecDeque<TimedPart> {
     use FaultPart::*;
     let mut waits = Vec::<TimedPart>::new();
     let mut others = Vec::new();
-    for (fault, AppliedFault { after, at, until, end, .. }) in faults.iter().enumerate() {
+    for (fault, AppliedFault { after, at, until, end, follows_change, .. }) in faults.iter().enumerate() {
         for wait in after.iter().chain(until) {
             // Several faults may share one wait, which must be repeated only once.
             waits.retain(|entry| entry.at != wait.to.at);
             let parts = [Approach(wait.from), MapLeader, Await(wait.clone()), Anchor(wait.to)];
             waits.extend(parts.map(|part| TimedPart { at: wait.to.at, fault, part }));
         }
-        let parts = [Approach(StormPosition { at: *at, writes: None }), MapLeader, Begin];
+        let approach = if *follows_change && after.is_some() {
+            Complete
+        } else {
+            Approach(StormPosition { at: *at, writes: None })
+        };
+        let parts = [approach, MapLeader, Begin];
         others.extend(parts.map(|part| TimedPart { at: *at, fault, part }));
         others.push(TimedPart { at: *end.max(at), fault, part: End });
     }
@@ -129,6 +136,7 @@ impl Planner for RepeatPlanner {
                     steps.push(PlanStep::FindLeader);
                 }
             }
+            FaultPart::Complete => steps.push(PlanStep::Complete),
             FaultPart::MapLeader => self.map_leader(&fault, view),
             FaultPart::Await(wait) => steps.extend(self.repeat_wait(wait, view).map(PlanStep::Wait)),
             FaultPart::Anchor(position) => {
@@ -136,12 +144,13 @@ impl Planner for RepeatPlanner {
                 self.actual = StormPosition { at: view.now, writes: Some(view.writes) };
             }
             FaultPart::Begin => {
-                let AppliedFault { kind, shape, divides_clients, command, .. } = fault;
+                let AppliedFault { kind, shape, divides_clients, command, free_blocks, .. } = fault;
                 let (ranking, targets) = (self.nodes(&fault.ranking), self.nodes(&fault.targets));
                 let among = ranking.into_iter().map(|node| view.world.name(node)).collect();
                 let targets = FaultTargets { among, ..FaultTargets::at(view.world, &targets) };
                 let plain = Fault::new(kind, targets, self.time_until(fault.end, view), fault.random);
-                let repeated = Fault { label: Some(index), shape, divides_clients, command, ..plain };
+                let repeated =
+                    Fault { label: Some(index), shape, divides_clients, command, free_blocks, ..plain };
                 steps.push(PlanStep::Begin(repeated));
             }
             FaultPart::End => steps = vec![PlanStep::Sleep(self.time_until(at, view)), PlanStep::End(index)],

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 
@@ -12,10 +11,11 @@ use super::timeline::{TimedFault, Timeline};
 use super::walk::WalkPlanner;
 use super::{
     LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, races, reconnection, rotation,
+    sites,
 };
 use crate::faults::planner::Planner;
 use crate::support::{RandomStream, SmallRng};
-use crate::weather::{FaultPlan, Kind, PointCrashes, Weather, draw_duration};
+use crate::weather::{FaultPlan, Kind, Weather, draw_duration};
 
 /// Up to this length of a storm, the durations of faults grow with it. A longer storm usually has more faults instead.
 const LONG_STORM: Duration = Duration::from_secs(40);
@@ -74,7 +74,7 @@ fn draw_planners(
     rng: &mut SmallRng,
 ) -> (Vec<Box<dyn Planner>>, bool) {
     let mut planners = Vec::<Box<dyn Planner>>::new();
-    let mut wants_reads = false;
+    let (mut wants_reads, share_of_sites) = (false, share_of_sites(inputs, strategy, timed.is_empty()));
     if !matches!(strategy, Episodes | Events) {
         timed.retain(|strike| is_rare_elsewhere(strike.fault.kind));
     }
@@ -101,7 +101,22 @@ fn draw_planners(
     planners.insert(0, Timeline::boxed(timed));
     planners.extend(administration::draw(inputs, times, rng));
     planners.extend(reconnection::draw(inputs, times, rng));
+    planners.extend(sites::draw(inputs, times, share_of_sites));
     (planners, wants_reads)
+}
+
+/// Returns the percentage of the seeds of a strategy that also aim faults at sites.
+fn share_of_sites(inputs: &PlanInputs<'_>, strategy: Strategy, lacks_episodes: bool) -> u64 {
+    let has_points = inputs.weather.has(Kind::CrashPoints);
+    match strategy {
+        _ if has_points && lacks_episodes => 100,
+        _ if has_points && inputs.topology.servers.len() == 1 => 75,
+        Episodes | Events if has_points => 75,
+        Episodes => 30,
+        // These faults would break the long chains of the other strategies.
+        _ if has_points => 15,
+        _ => 0,
+    }
 }
 
 /// Returns what the story lacks for a strategy.
@@ -186,13 +201,6 @@ fn draw_rates(
             }
         }
     }
-    let has_points = weather.has(Kind::CrashPoints);
-    if (strategy == Episodes || strategy == Events && has_points)
-        && let Some(crashes) = draw_rare_crashes(weather, episodes, drawn.lasts, rng)
-    {
-        rates.crash_points.retain(|other| other.point != crashes.point);
-        rates.crash_points.push(crashes);
-    }
     // TCP discards copies, and one late segment stops its whole connection.
     let uses_tcp = topology.servers.iter().any(|server| world.has_ever_listened(*server));
     if weather.has(Kind::Links) && rng.percent(if uses_tcp { 4 } else { 40 }) {
@@ -218,29 +226,4 @@ fn draw_late_messages(uses_tcp: bool, rng: &mut SmallRng) -> LinkConfig {
     let slow_share = Ratio::percent(if uses_tcp { 1 } else { 2 << rng.below(4) });
     let latency = Latency::TwoHumped { fast, slow: (late / 20, late), slow_share };
     LinkConfig { latency, duplicate: Ratio::percent(6 << rng.below(4)), ..LinkConfig::default() }
-}
-
-/// Decides whether this seed crashes servers after unusual syncs, such as that of a snapshot. Half of these seeds start
-/// when the longest fault ends, to hit its server while it recovers, and the others at a random time.
-fn draw_rare_crashes(
-    weather: &Weather,
-    episodes: &[TimedFault],
-    storm: Duration,
-    rng: &mut SmallRng,
-) -> Option<PointCrashes> {
-    let [points, crashes, power] =
-        [Kind::CrashPoints, Kind::Crashes, Kind::PowerLosses].map(|kind| weather.has(kind));
-    let exists = (points || crashes || power) && rng.percent(if points { 75 } else { 30 });
-    let longest = episodes.iter().filter(|one| one.end() < storm).max_by_key(|one| one.fault.lasts);
-    let any_time = storm / 100 * (5 + rng.below(55) as u32);
-    exists.then(|| PointCrashes {
-        point: CrashPoint::Synced,
-        per_million: 200_000 + rng.below(350_000),
-        lasts: rng.divide_by_up_to(Duration::from_millis(200), 32),
-        power: power && (!points && !crashes || rng.percent(50)),
-        prefers_rare_from: match longest {
-            Some(longest) if rng.percent(50) => Some(longest.end()),
-            _ => Some(any_time),
-        },
-    })
 }

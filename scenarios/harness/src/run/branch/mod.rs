@@ -17,6 +17,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use self::channel::{BranchChannel, BranchReply, BranchRequest};
+pub(crate) use self::world::snapshot_before;
 pub(super) use self::world::{end_start, is_abandoned};
 use super::RunAttempt;
 use super::RunRequest;

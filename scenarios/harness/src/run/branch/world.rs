@@ -40,6 +40,8 @@ struct BranchState {
     depth: u64,
     /// Whether the world is still in the startup phase that several seeds share.
     is_starting: bool,
+    /// Whether the story chooses the moments of the snapshots.
+    has_chosen_moments: bool,
     /// Whether it has served its last request as a snapshot, and only runs on to end.
     is_abandoned: bool,
     /// The CPU time of the run at its latest snapshot.
@@ -72,6 +74,7 @@ pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, par
             request: first,
             depth: 0,
             is_starting: shared.is_some(),
+            has_chosen_moments: false,
             is_abandoned: false,
             snapshot_at: Duration::ZERO,
             reported: Vec::new(),
@@ -94,6 +97,21 @@ pub(crate) fn end_start() -> Option<SeedAndSchedule> {
         }
         Some(state.request.own_seed)
     })
+}
+
+/// Takes a snapshot before a decision that the request overrides, or that is the first of those which the next requests
+/// may override. From now on, no other snapshots are taken.
+pub(crate) fn snapshot_before(stream: &str, index: u64, is_first: bool) {
+    STATE.with_borrow_mut(|state| {
+        let Some(state) = state.as_mut().filter(|state| !state.is_abandoned) else { return };
+        let overrides = &state.request.overrides;
+        let value = overrides.points.get(stream).and_then(|values| values.get(&index));
+        let is_wanted = !overrides.is_empty() && is_first || value.is_some_and(|value| *value != 0);
+        state.has_chosen_moments = true;
+        if is_wanted && state.saving() > LEAST_SAVING && state.has_room() {
+            state.serve();
+        }
+    });
 }
 
 /// Returns whether this thread's world has only served as a snapshot, so that its own outcome is discarded.
@@ -124,13 +142,22 @@ impl BranchState {
 
     /// Returns whether a snapshot at this moment is likely to save time, and fits into the memory of a worker.
     fn is_snapshot_due(&self) -> bool {
-        let saving = cpu_time().saturating_sub(self.snapshot_at);
+        let saving = self.saving();
         let saves_time = match self.decisions_until_redraw() {
             Some(left) => (1..NEAR_REDRAW).contains(&left) && saving > LEAST_SAVING,
             None => !self.is_starting && saving > INTERVAL.max(self.snapshot_at / 4),
         };
+        saves_time && !self.has_chosen_moments && self.has_room()
+    }
+
+    /// Returns the CPU time since the latest snapshot.
+    fn saving(&self) -> Duration {
+        cpu_time().saturating_sub(self.snapshot_at)
+    }
+
+    fn has_room(&self) -> bool {
         let size = || branch::with_usage(|all| all.iter().map(|usage| usage.memory).sum::<u64>());
-        saves_time && self.depth < MAX_CHAIN_LENGTH && self.depth * size() <= self.memory
+        self.depth < MAX_CHAIN_LENGTH && self.depth * size() <= self.memory
     }
 
     /// Pauses this world, and forks branches to answer requests. Like `fork`, it returns in each new branch. In the

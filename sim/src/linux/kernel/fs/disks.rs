@@ -133,16 +133,21 @@ fn route(request: &mut Request) -> DiskId {
 /// Carries out a request that has paths of the running node.
 pub(super) async fn request(mut request: Request) -> Result<Done> {
     let volume = route(&mut request);
+    let mut completions = Vec::new();
     if events::are_awaited()
         && let Some(operation) = DiskOperation::of(&request)
     {
         let path = with(volume, |disk| request.path(disk))?;
-        Box::pin(events::announce_change(running_node(), operation, path)).await;
+        completions = Box::pin(events::announce_change(running_node(), operation, path)).await;
     }
-    match volume {
-        None => Ok(fs::request(request).await?),
+    let done = match volume {
+        None => fs::request(request).await.map_err(Into::into),
         Some(volume) => Box::pin(request_on(volume, request)).await,
+    };
+    if !completions.is_empty() {
+        Box::pin(events::announce_completion(completions)).await;
     }
+    done
 }
 
 pub(super) async fn change(change: Change) -> Result<Done> {

@@ -2,6 +2,7 @@
 
 mod actions;
 mod hang;
+mod job;
 mod probes;
 
 use std::cell::{Cell, RefCell};
@@ -53,6 +54,7 @@ pub(super) struct Node {
     /// Whether it is down because it has ended by itself.
     has_quit: Cell<bool>,
     pub(super) service: Service,
+    turn: job::JobTurn,
     /// Whether the node's program has exited by itself and no supervisor will restart it.
     has_finished: Cell<bool>,
     logs: Logs,
@@ -123,7 +125,8 @@ impl Server for Node {
 
     /// Updates the recorded uptime of the node's running processes.
     fn observe(&self) {
-        if self.run.world.is_up(self.id) && self.run.world.exit_of(self.id).is_none() {
+        let world = self.run.world;
+        if world.is_up(self.id) && world.exit_of(self.id).is_none() && !self.service.is_done.get() {
             self.log().runs_on(self.id);
             self.logs
                 .started
@@ -204,11 +207,15 @@ impl Node {
             logs,
             monitors: monitors.clone(),
             service: Service::default(),
+            turn: job::JobTurn::default(),
             obstacle: RefCell::default(),
             dump: RefCell::default(),
             commands: RefCell::default(),
         });
         member.stop_timeout.inspect(|timeout| run.stage.context().faults.set_stop_timeout(node.id, *timeout));
+        if member.setup.is_none() {
+            node.begin_sweep();
+        }
         if !member.host.is_spare && member.base.as_ref().is_none_or(|base| base.needs.is_empty()) {
             run.world.restart(node.id);
         }
@@ -266,6 +273,9 @@ impl Node {
                     self.is_set_up.set(true);
                     self.install();
                     world.restart(id);
+                    if !self.is_wiped.get() {
+                        self.begin_sweep();
+                    }
                 } else if world.exit_of(id).is_some_and(|exit| self.restarts_after(exit)) {
                     sleep(self.next_pause(world.now() - since)).await;
                     // The end of the storm starts all nodes.

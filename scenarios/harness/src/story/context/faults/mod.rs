@@ -350,6 +350,10 @@ impl FaultControl {
         Ref::map(self.storm.borrow(), |storm| &storm.record)
     }
 
+    pub(crate) fn with_log(&self, edit: impl FnOnce(&mut FaultLog)) {
+        self.with(|storm| edit(&mut storm.record));
+    }
+
     /// Takes the log when the run is over, and drops the rest of the state.
     pub(crate) fn take_log(&self) -> FaultLog {
         self.storm.take().record

@@ -1,0 +1,148 @@
+//! `stormglass exec --faults`: the runs without faults, the trials, and a finding for each different failure.
+
+pub(super) mod files;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::Serialize;
+use stormglass_checker::Sort;
+use stormglass_harness::Verdict;
+use stormglass_harness::internal::sweep::{SWEPT_KINDS, SiteTrial, SweepExtent};
+use stormglass_harness::internal::{
+    Catalog, CommandResult, EarlyEnd, ExecCampaign, RunRequest, RunResult, failure_title, print_json, repeats,
+};
+
+use super::Exec;
+use super::seeds::{REDUCED, SAVED};
+use super::steps::{SUCCEEDED, Step, Steps, SweepRun};
+use super::story::Command;
+
+/// The output of `--json`.
+#[derive(Serialize)]
+struct Report<'a> {
+    from: u64,
+    verdict: Verdict,
+    sites: Option<&'a SweepExtent>,
+    kinds: Vec<&'a Group>,
+}
+
+/// The trials that have one failure.
+#[derive(Serialize)]
+struct Group {
+    name: String,
+    id: String,
+    /// The number of these trials.
+    trials: u64,
+    finding: Option<PathBuf>,
+    /// The run of the earliest one.
+    failure: RunResult,
+    #[serde(skip)]
+    earliest: (usize, SiteTrial),
+    #[serde(skip)]
+    is_known: bool,
+}
+
+/// By the key of their failure.
+type Groups = BTreeMap<String, Group>;
+
+impl Command {
+    fn in_sweep(&self, run: SweepRun) -> Command {
+        let steps = Steps { sweep: Some(run), ..self.steps.clone().unwrap_or_default() };
+        Command { steps: Some(steps), ..self.clone() }
+    }
+}
+
+impl Exec {
+    /// Sweeps a command, and reports the result even if that ends early.
+    pub(super) fn sweep(&self, stories: &Catalog, command: &Command, seed: u64) -> CommandResult {
+        let mut campaign =
+            ExecCampaign::begin(vec![command.title()], seed, self.seeds, self.cpu, &self.reports)?;
+        self.say(&format!("sweep of {}, with seed {seed}", command.title()))?;
+        let mut groups = Groups::new();
+        let ran = self.run_sweep(stories, &mut campaign, command, seed, &mut groups);
+        let again = self.command_with(command, &format!("--from {seed}"));
+        let end = ran.err().map(|error| EarlyEnd { error, resume: again.clone() });
+        if self.json {
+            let (verdict, sites) = (campaign.verdict(end.as_ref()), campaign.extent.as_ref());
+            print_json(&Report { from: seed, verdict, sites, kinds: groups.values().collect() })?;
+        }
+        campaign.publish(end, &|_, _| again.clone())
+    }
+
+    fn run_sweep(
+        &self,
+        stories: &Catalog,
+        campaign: &mut ExecCampaign,
+        command: &Command,
+        seed: u64,
+        groups: &mut Groups,
+    ) -> CommandResult<()> {
+        let mut controls = vec![SweepRun::Survey];
+        if self.check.is_some() {
+            controls.extend([false, true].map(|has_succeeded| SweepRun::CheckFirst { has_succeeded }));
+        }
+        let requests = controls.into_iter().map(|run| command.in_sweep(run).request(seed));
+        let runs = self.workers.pool().run_all(requests.collect::<Result<_, _>>()?)?;
+        let passes_first = |index: usize| runs.get(index).is_some_and(|run| run.verdict == Verdict::Holds);
+        let survey = &runs[0];
+        if !survey.failures.iter().all(|it| Step::SecondRun.has(it) || Step::SecondCheck.has(it)) {
+            self.say("the sweep needs a run that passes without faults")?;
+            return Ok(campaign.count(survey).map_or(Ok(()), |text| self.say(&text))?);
+        }
+        campaign.warnings.extend(match &self.check {
+            None => Some("without --check, only crashes, hangs and a second run that fails are found".to_owned()),
+            Some(_) => passes_first(2).then(|| {
+                format!("the check passes without the program's work, even with {SUCCEEDED}=1, so it cannot see that work lost")
+            }),
+        });
+        let of_second_run = survey.failures.iter().map(|failure| failure.identity.key()).collect();
+        let command = command.in_sweep(SweepRun::Trial { checks_unfinished: passes_first(1), of_second_run });
+        let sites =
+            survey.survey().filter(|it| !it.is_empty()).map(|it| it.plan(&SWEPT_KINDS)).unwrap_or_default();
+        let request = command.request(seed)?;
+        let (mut sample, mut failed) = (None, Vec::new());
+        let ran = campaign.sweep(&request, &sites, self.workers, &mut |index, trial, outcome, text| {
+            if sample.is_none() && outcome.digest.is_some() {
+                sample = Some((trial.overrides(), outcome.clone()));
+            }
+            if outcome.verdict.is_failure() {
+                failed.push((index, trial.clone(), outcome));
+            }
+            text.map_or(Ok(()), |text| self.say(&text))
+        });
+        failed.order_by_key(|(index, ..)| *index);
+        failed.iter().for_each(|(index, trial, outcome)| add(groups, campaign, *index, trial, outcome));
+        ran?;
+        // The same trial must give the same run from the start as from a snapshot.
+        if let Some((overrides, outcome)) = sample {
+            campaign.is_nondeterministic =
+                !repeats(self.workers, &RunRequest { overrides, ..request }, &outcome)?;
+        }
+        let mut unexpected = Vec::from_iter(groups.iter_mut().filter(|(_, group)| !group.is_known));
+        unexpected.order_by_key(|(_, group)| group.earliest.0);
+        for (index, (key, group)) in unexpected.into_iter().take(SAVED).enumerate() {
+            let reduces = index < REDUCED && !campaign.is_nondeterministic;
+            group.finding =
+                self.save(stories, &command, &group.failure, group.earliest.1.overrides(), reduces)?;
+            group.finding.iter().for_each(|path| campaign.add_finding(0, key.clone(), path.clone()));
+        }
+        Ok(())
+    }
+}
+
+/// Counts the failures of a trial. The trials come in their order.
+fn add(groups: &mut Groups, campaign: &ExecCampaign, index: usize, trial: &SiteTrial, outcome: &RunResult) {
+    for failure in &outcome.failures {
+        let group = groups.entry(failure.identity.key()).or_insert_with(|| Group {
+            name: failure_title(failure, outcome),
+            id: failure.identity.id(),
+            trials: 0,
+            finding: None,
+            failure: outcome.clone(),
+            earliest: (index, trial.clone()),
+            is_known: campaign.knows(failure),
+        });
+        group.trials += 1;
+    }
+}

@@ -1,0 +1,110 @@
+//! Runs the trials of `stormglass exec --faults`, and counts the sites that they have tried.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+
+use serde::Serialize;
+
+use super::programs::{ExecCampaign, millis};
+use super::progress::Progress;
+use crate::campaign::{RunRequest, Workers};
+use crate::outcome::RunResult;
+use crate::report;
+use crate::support::{CommandResult, counted};
+use crate::sweep::{SiteTrial, SiteTrials};
+
+/// How far a sweep has come.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct SweepExtent {
+    /// The number of sites at which all trials have run, and their faults have struck.
+    pub tried: usize,
+    /// The number of all sites.
+    pub total: usize,
+    /// The names of the other sites.
+    pub untried: Vec<String>,
+}
+
+impl SweepExtent {
+    pub(super) fn summary(&self) -> String {
+        format!("{} of {} tried", self.tried, counted(self.total as u64, "site"))
+    }
+
+    /// Returns why the sweep cannot pass, whatever its trials have shown.
+    pub(super) fn obstacle(&self) -> Option<String> {
+        match self.total - self.tried {
+            _ if self.total == 0 => Some("the command changes no file, so no fault can strike it".to_owned()),
+            0 => None,
+            left => {
+                Some(format!("{} not tried, such as `{}`", counted(left as u64, "site"), self.untried[0]))
+            }
+        }
+    }
+}
+
+/// Gets each trial with its result, and with its text if it has a failure that is new and not known.
+type TrialDone<'a> = &'a mut dyn FnMut(usize, &SiteTrial, RunResult, Option<String>) -> std::io::Result<()>;
+
+impl ExecCampaign {
+    /// Counts a run of the only program. Returns its text if it has a failure that is new and not known.
+    pub fn count(&mut self, outcome: &RunResult) -> Option<String> {
+        let is_new = self.tallies[0].count(outcome).is_new;
+        let named = RunResult { story: self.plan.stories[0].clone(), ..outcome.clone() };
+        (is_new && !outcome.failures.iter().all(|failure| self.knows(failure)))
+            .then(|| report::verdict(&named, false))
+    }
+
+    /// Runs the trials in their order, as variations of `request`, as far as the budgets allow. Each worker takes whole
+    /// sites, whose trials continue from the same snapshot. `done` also gets the position of each trial in that order.
+    pub fn sweep(
+        &mut self,
+        request: &RunRequest,
+        sites: &[SiteTrials],
+        workers: Workers,
+        done: TrialDone<'_>,
+    ) -> CommandResult<()> {
+        let trials = Vec::from_iter(
+            sites.iter().enumerate().flat_map(|(at, site)| site.trials.iter().map(move |it| (at, it))),
+        );
+        let most = self.plan.seeds.map_or(trials.len(), |most| trials.len().min(most as usize));
+        let mut open = Vec::from_iter(sites.iter().map(|site| site.trials.len()));
+        let (mut waiting, mut reserved) = ((0..most).peekable(), BTreeMap::<u64, VecDeque<usize>>::new());
+        let (timer, budget, error) = (self.timer, self.cpu_left, RefCell::new(None));
+        let mut next = |worker| {
+            let own = reserved.entry(worker).or_default();
+            if own.is_empty() {
+                let (site, _) = trials[*waiting.peek()?];
+                own.extend(std::iter::from_fn(|| waiting.next_if(|index| trials[*index].0 == site)));
+            }
+            let tag = own.pop_front().filter(|_| budget.is_none_or(|budget| timer.read().cpu < budget))?;
+            Some(RunRequest {
+                overrides: trials[tag].1.overrides(),
+                may_branch: true,
+                tag,
+                ..request.clone()
+            })
+        };
+        let (progress, mut pool) =
+            (Progress::of_campaign(Some(most as u64), self.reports.verbose), workers.pool());
+        let mut count = |request: &RunRequest, outcome: RunResult| {
+            let (site, trial) = trials[request.tag];
+            if outcome.tested.exercised.sites.values().any(|struck| *struck > 0)
+                || outcome.verdict.is_failure()
+            {
+                open[site] -= 1;
+            }
+            let text = self.count(&outcome);
+            progress.step_and(|| format!("{} failed", report::VerdictCounts::of(&self.tallies).failed));
+            if let Err(why) = progress.aside(|| done(request.tag, trial, outcome, text)) {
+                error.replace(Some(why));
+            }
+        };
+        let ran = pool.drive_by_worker(&mut next, &mut count, &|| error.borrow().is_some());
+        self.cpu_ms[0] = millis(timer.read().cpu);
+        // The sweep has its own count, which tells stacks apart.
+        self.tallies[0].tested.exercised.sites.clear();
+        let untried = sites.iter().zip(open).filter(|(_, open)| *open > 0);
+        let untried = Vec::from_iter(untried.map(|(site, _)| site.name.clone()));
+        self.extent = Some(SweepExtent { tried: sites.len() - untried.len(), total: sites.len(), untried });
+        Ok(error.into_inner().map_or(ran, Err)?)
+    }
+}
