@@ -76,6 +76,9 @@ pub(crate) struct Exec {
     /// Shell command that a user would run after a fault, such as one that removes a lock file
     #[arg(long, value_name = "COMMAND", requires = "faults", help_heading = FILES)]
     repair: Option<String>,
+    /// File system whose rules say what a power loss may leave [default: xfs, which allows more]
+    #[arg(long, value_name = "NAME", value_parser = ["ext4", "xfs"], requires = "faults", help_heading = FILES, hide_short_help = true)]
+    file_system: Option<String>,
     /// Set an environment variable, or pass on yours of that name; the program inherits none
     #[arg(long, value_name = "NAME[=VALUE]", value_parser = variable, help_heading = MACHINE)]
     env: Vec<Variable>,
@@ -282,6 +285,7 @@ impl Exec {
             repair: self.repair.clone(),
             check: self.check.clone(),
             tools: tools.collect(),
+            is_ext4: self.file_system.as_deref() == Some("ext4"),
             sweep: self.faults.then_some(SweepRun::Survey),
         })
     }
@@ -333,6 +337,7 @@ impl Exec {
         words.extend(self.deadline.map(|time| format!("--deadline={}s", time.as_secs_f64())));
         words.extend(self.processors.map(|count| format!("--processors={count}")));
         words.extend(self.faults.then(|| "--faults".to_owned()));
+        words.extend(self.file_system.as_ref().map(|name| format!("--file-system={name}")));
         for (name, script) in [("setup", &self.setup), ("repair", &self.repair), ("check", &self.check)] {
             words.extend(script.as_ref().map(|script| format!("--{name}={}", shell_word(script))));
         }

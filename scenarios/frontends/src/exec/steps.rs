@@ -32,6 +32,8 @@ pub(super) struct Steps {
     pub(super) check: Option<String>,
     /// The programs of the host that these name.
     pub(super) tools: Vec<PathBuf>,
+    /// Whether the disk is ext4. XFS allows more: there, a rename does not write the file's data first.
+    pub(super) is_ext4: bool,
     pub(super) sweep: Option<SweepRun>,
 }
 
@@ -95,8 +97,7 @@ impl Steps {
 
     /// Takes the steps of one run. Returns `None` as soon as one has failed.
     pub(super) async fn run(&self, host: &Host<'_>) -> Option<()> {
-        if self.sweep.is_some() {
-            // Of the two models, this one allows more: a rename does not write the file's data first.
+        if self.sweep.is_some() && !self.is_ext4 {
             host.stage.world().set_file_system(FileSystem::Xfs);
         }
         self.run_script(host, Step::Setup, &|| String::new()).await?;

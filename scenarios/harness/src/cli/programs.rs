@@ -24,7 +24,7 @@ use crate::support::{CommandError, CommandResult, interrupt, shell_word};
 pub struct ExecCampaign {
     pub(super) plan: CampaignPlan,
     /// Gives the counts and reports a name and a claim. It never runs.
-    story: Story,
+    pub(super) story: Story,
     known: KnownFailures,
     pub(super) reports: ReportOptions,
     pub(super) tallies: Vec<StoryTally>,
@@ -203,6 +203,11 @@ impl ExecCampaign {
             story.name = &self.plan.stories[program];
             for failure in &mut story.failures {
                 failure.finding = self.findings[program].get(&failure.report.failure.identity.key()).cloned();
+                if let Some(extent) = &self.extent {
+                    // All trials have the same seed, so their faults take its place.
+                    failure.facts[0] = format!("id {}", failure.report.failure.identity.id());
+                    failure.facts.extend(extent.causes(failure.report.failure));
+                }
                 failure.replays = vec![repeat(program, failure.report.outcome.seed)];
                 let file = failure.finding.as_ref().map(|path| shell_word(&path.to_string_lossy()));
                 failure.replays.extend(file.map(|file| report::command(&format!("replay {file}"))));

@@ -8,10 +8,14 @@ use serde::Serialize;
 use super::programs::{ExecCampaign, millis};
 use super::progress::Progress;
 use crate::campaign::{RunRequest, Workers};
-use crate::outcome::RunResult;
+use crate::outcome::{EXEC, Failure, RunOrigin, RunResult, StoryKind};
 use crate::report;
+use crate::story::Story;
 use crate::support::{CommandResult, counted};
-use crate::sweep::{SiteTrial, SiteTrials};
+use crate::sweep::{SWEPT_KINDS, SiteTrial, SiteTrials};
+use crate::weather::Kind;
+
+const CLAIM: &str = "after each fault, the check passes and the program runs again";
 
 /// How far a sweep has come.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -22,11 +26,26 @@ pub struct SweepExtent {
     pub total: usize,
     /// The names of the other sites.
     pub untried: Vec<String>,
+    /// The trials that have each failure, by its key and by their positions.
+    #[serde(skip)]
+    failed: BTreeMap<String, BTreeMap<usize, SiteTrial>>,
 }
 
 impl SweepExtent {
     pub(super) fn summary(&self) -> String {
         format!("{} of {} tried", self.tried, counted(self.total as u64, "site"))
+    }
+
+    /// Returns a line for each kind of fault that has caused a failure, with its first place.
+    pub(super) fn causes(&self, failure: &Failure) -> Vec<String> {
+        let trials = || self.failed.get(&failure.identity.key()).into_iter().flat_map(BTreeMap::values);
+        let line = |kind: Kind| {
+            let of_kind = || trials().filter(|trial| trial.kind == kind);
+            let (first, count) = (of_kind().next()?, of_kind().count() as u64);
+            let lead = if count > 1 { ", such as one" } else { "" };
+            Some(format!("by {}{lead} {}", counted(count, kind.name().noun), first.place()))
+        };
+        SWEPT_KINDS.into_iter().filter_map(line).collect()
     }
 
     /// Returns why the sweep cannot pass, whatever its trials have shown.
@@ -48,7 +67,8 @@ impl ExecCampaign {
     /// Counts a run of the only program. Returns its text if it has a failure that is new and not known.
     pub fn count(&mut self, outcome: &RunResult) -> Option<String> {
         let is_new = self.tallies[0].count(outcome).is_new;
-        let named = RunResult { story: self.plan.stories[0].clone(), ..outcome.clone() };
+        let named =
+            RunResult { story: self.plan.stories[0].clone(), lineage: RunOrigin::Seed, ..outcome.clone() };
         (is_new && !outcome.failures.iter().all(|failure| self.knows(failure)))
             .then(|| report::verdict(&named, false))
     }
@@ -65,6 +85,7 @@ impl ExecCampaign {
         let trials = Vec::from_iter(
             sites.iter().enumerate().flat_map(|(at, site)| site.trials.iter().map(move |it| (at, it))),
         );
+        self.story = Story::new(EXEC, CLAIM, |_| async {}).with_profile(StoryKind::Command);
         let most = self.plan.seeds.map_or(trials.len(), |most| trials.len().min(most as usize));
         let mut open = Vec::from_iter(sites.iter().map(|site| site.trials.len()));
         let (mut waiting, mut reserved) = ((0..most).peekable(), BTreeMap::<u64, VecDeque<usize>>::new());
@@ -85,12 +106,16 @@ impl ExecCampaign {
         };
         let (progress, mut pool) =
             (Progress::of_campaign(Some(most as u64), self.reports.verbose), workers.pool());
+        let mut failed = BTreeMap::<_, BTreeMap<_, _>>::new();
         let mut count = |request: &RunRequest, outcome: RunResult| {
             let (site, trial) = trials[request.tag];
             if outcome.tested.exercised.sites.values().any(|struck| *struck > 0)
                 || outcome.verdict.is_failure()
             {
                 open[site] -= 1;
+            }
+            for failure in &outcome.failures {
+                failed.entry(failure.identity.key()).or_default().insert(request.tag, trial.clone());
             }
             let text = self.count(&outcome);
             progress.step_and(|| format!("{} failed", report::VerdictCounts::of(&self.tallies).failed));
@@ -104,7 +129,8 @@ impl ExecCampaign {
         self.tallies[0].tested.exercised.sites.clear();
         let untried = sites.iter().zip(open).filter(|(_, open)| *open > 0);
         let untried = Vec::from_iter(untried.map(|(site, _)| site.name.clone()));
-        self.extent = Some(SweepExtent { tried: sites.len() - untried.len(), total: sites.len(), untried });
+        self.extent =
+            Some(SweepExtent { tried: sites.len() - untried.len(), total: sites.len(), untried, failed });
         Ok(error.into_inner().map_or(ran, Err)?)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::disk_errors::edit_without;
 use crate::campaign::{FailureReport, StoryTally};
-use crate::outcome::{MissingEvidence, Remark, RunFeature, StoryKind};
+use crate::outcome::{MissingEvidence, Remark, RunFeature, RunOrigin, StoryKind};
 use crate::support::{Kind, counted, shell_word};
 use crate::weather::conditions::Condition;
 
@@ -14,8 +14,13 @@ pub(super) fn warning(report: &FailureReport<'_>, tally: &StoryTally) -> Option<
     let (group, run) = (report.runs?, report.outcome);
     let has_ended_runs =
         report.failure.is_of_system() && run.gaps.contains(&MissingEvidence::StoryUnfinished);
-    // The user of a planted bug wants to see it.
-    if !has_ended_runs || tally.runs < MIN_RUNS || 3 * group.count <= tally.runs || run.bug.is_some() {
+    // The user of a planted bug wants to see it, and the failure of one trial of a sweep hides no other.
+    if run.profile == StoryKind::Command && run.lineage == RunOrigin::Altered
+        || !has_ended_runs
+        || tally.runs < MIN_RUNS
+        || 3 * group.count <= tally.runs
+        || run.bug.is_some()
+    {
         return None;
     }
     // The rarest of the common features is the one that is most likely needed.

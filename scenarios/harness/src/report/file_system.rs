@@ -16,6 +16,7 @@ pub(crate) fn file_system_line(outcome: &RunResult) -> Option<String> {
         FileSystem::Xfs => {
             let declaration = match outcome.profile {
                 StoryKind::StoryFile => "set `file-system = \"ext4\"`",
+                StoryKind::Command => "add `--file-system ext4`",
                 _ => "call `world.set_file_system(FileSystem::Ext4)`",
             };
             format!(

@@ -41,7 +41,7 @@ pub use self::rng::SmallRng;
 pub use self::shell::shell_word;
 pub(crate) use self::streams::{
     CANCELLATION, EPISODES, RandomStream, WORKLOAD_PHASES, cancellation_stream, is_kept_by_shrinker,
-    planned_fault_stream,
+    planned_fault_stream, site_stream,
 };
 pub use self::terminal::{cut, print_data, print_json, print_json_text, print_line, print_note, printable};
 pub(crate) use self::terminal::{print_ci_commands, print_wrapped_note, reserve_stdout};

@@ -21,6 +21,13 @@ pub(crate) fn planned_fault_stream(fault: FaultName) -> String {
 /// The name of the fault that `maybe_cancel` injects.
 pub(crate) const CANCELLATION: &str = "cancellation";
 
+const SITES: &str = "story/faults/sites/";
+
+/// Returns the name of the stream that decides, at each visit of a fault site, whether a sweep injects a fault.
+pub(crate) fn site_stream(site: &str) -> String {
+    format!("{SITES}{site}")
+}
+
 const CANCELLATIONS: &str = "cancellations/";
 
 /// Returns the name of the stream that decides whether `maybe_cancel` drops a future. Each node and type of future has
@@ -77,6 +84,9 @@ impl<'a> From<&'a str> for RandomStream<'a> {
         // A step may have any name, also one that ends like a stream of the simulator. So the prefixes come first.
         if let Some(setting) = name.strip_prefix("story/settings/") {
             return RandomStream::Setting(setting);
+        }
+        if name.starts_with(SITES) {
+            return RandomStream::StoryFault("fault");
         }
         if let Some(step) = name.strip_prefix("story/") {
             return match step {

@@ -23,7 +23,7 @@ use crate::faults::sites::{Side, SiteFault, relative_path, repair_disk, site_nam
 use crate::outcome::survey::{SiteVisit, Survey, SurveyedSite};
 use crate::run::branch::snapshot_before;
 use crate::story::stage::Stage;
-use crate::support::RandomStream;
+use crate::support::site_stream;
 use crate::weather::Kind;
 
 /// The name of the site at which the command has exited with 0.
@@ -35,10 +35,6 @@ const LONGEST_FAULT: Duration = Duration::from_secs(60);
 /// The faults of a sweep.
 pub const SWEPT_KINDS: [Kind; 5] =
     [Kind::Crashes, Kind::PowerLosses, Kind::WriteErrors, Kind::SyncErrors, Kind::FullDisks];
-
-fn stream_of(site: &str) -> String {
-    RandomStream::StoryFault(&format!("site/{site}")).to_string()
-}
 
 /// Follows the disk changes of one command, and injects the fault of its trial.
 pub struct Sweeper {
@@ -192,7 +188,7 @@ impl Sweeper {
     }
 
     fn decide(&self, site: &str, nth: u64) -> Option<SiteFault> {
-        let (stream, is_first) = (stream_of(site), self.next.changes + self.next.syncs <= 1);
+        let (stream, is_first) = (site_stream(site), self.next.changes + self.next.syncs <= 1);
         guard::unguarded(|| snapshot_before(&stream, nth, is_first));
         self.stage.context().faults.with_log(|log| log.reach_site(key_of(site), || site.to_owned()));
         let planned = self.planned.as_ref().filter(|trial| trial.name == site && trial.nth == nth);
@@ -203,18 +199,11 @@ impl Sweeper {
     /// Applies a fault, and returns the words for it.
     fn inject(&self, due: &DueSiteFault, before_power_loss: &mut dyn FnMut()) -> String {
         let (world, kind) = (self.stage.world(), due.fault.kind(due.operation));
-        let change = format!("{} {}", due.operation.verb(), relative_path(&due.path, &self.folder));
-        let place = match due.fault {
-            _ if due.site == SUCCESS => "after the exit with 0".to_owned(),
-            SiteFault::Crash(Side::Before) | SiteFault::PowerLoss(Side::Before, _) => {
-                format!("before `{change}`")
-            }
-            SiteFault::Crash(Side::After) | SiteFault::PowerLoss(Side::After, _) => {
-                format!("after `{change}`")
-            }
-            SiteFault::Error => format!("at `{change}`"),
-            SiteFault::FullDisk => format!("from `{change}` on"),
-        };
+        let place = place_of(
+            due.fault,
+            &due.site,
+            &format!("{} {}", due.operation.verb(), relative_path(&due.path, &self.folder)),
+        );
         let text = format!("a {} {place}", kind.name().noun);
         world.note_on(self.node, &format!("fault: {text}"));
         self.stage.context().faults.with_log(|log| {
@@ -237,4 +226,17 @@ impl DueSiteFault {
 
 fn key_of(site: &str) -> u64 {
     site.bytes().fold(0, |hash, byte| stormglass_sim::chance::split_mix(&mut (hash ^ u64::from(byte))))
+}
+
+/// Says where a fault strikes a site. `change` names the disk change.
+fn place_of(fault: SiteFault, site: &str, change: &str) -> String {
+    match fault {
+        _ if site == SUCCESS => "after the exit with 0".to_owned(),
+        SiteFault::Crash(Side::Before) | SiteFault::PowerLoss(Side::Before, _) => {
+            format!("before `{change}`")
+        }
+        SiteFault::Crash(Side::After) | SiteFault::PowerLoss(Side::After, _) => format!("after `{change}`"),
+        SiteFault::Error => format!("at `{change}`"),
+        SiteFault::FullDisk => format!("from `{change}` on"),
+    }
 }

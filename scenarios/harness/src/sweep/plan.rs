@@ -6,9 +6,10 @@ use stormglass_checker::Sort;
 use stormglass_sim::activity::DiskOperation;
 use stormglass_sim::chance::Overrides;
 
-use super::{SUCCESS, stream_of};
+use super::{SUCCESS, place_of};
 use crate::faults::sites::{Side, SiteFault, needs_space};
 use crate::outcome::survey::{SiteVisit, Survey, SurveyedSite};
+use crate::support::site_stream;
 use crate::weather::Kind;
 
 /// The numbers of random disk states that are tried for a power loss: at most sites, at those that change a name, and
@@ -23,14 +24,24 @@ pub struct SiteTrial {
     pub(super) name: String,
     pub(super) nth: u64,
     pub(super) fault: SiteFault,
-    kind: Kind,
+    pub(crate) kind: Kind,
 }
 
 impl SiteTrial {
+    /// Returns whether it only kills the command, which is the easiest fault to repeat by hand.
+    pub fn is_crash(&self) -> bool {
+        self.kind == Kind::Crashes
+    }
+
+    /// Says where its fault strikes.
+    pub(crate) fn place(&self) -> String {
+        place_of(self.fault, &self.name, &self.name)
+    }
+
     /// Returns the overrides with which the run of the survey gets this fault.
     pub fn overrides(&self) -> Overrides {
         let mut overrides = Overrides::default();
-        overrides.set(stream_of(&self.name), self.nth, self.fault.code());
+        overrides.set(site_stream(&self.name), self.nth, self.fault.code());
         overrides
     }
 }

@@ -44,12 +44,15 @@ impl Files {
             match (whole, first) {
                 _ if whole == left && first == left => {}
                 (_, None) if whole == left => changed.push(line),
+                (_, Some(first)) if whole == left && left.is_some_and(|left| left.length == first.length) => {
+                    changed.push(format!("{line}, rewritten"));
+                }
                 (_, Some(first)) if whole == left => {
                     changed.push(format!("{line}; {} bytes before the program", first.length));
                 }
                 (None, _) => damaged.push(format!("{line}; the power loss has brought it back")),
                 (Some(whole), _) if left.is_some_and(|left| left.length == whole.length) => {
-                    damaged.push(format!("{line}; the power loss has changed them"));
+                    damaged.push(format!("{line}; the power loss has changed its content"));
                 }
                 (Some(whole), _) => {
                     damaged.push(format!("{line}; {} bytes before the power loss", whole.length))

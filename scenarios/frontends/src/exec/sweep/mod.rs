@@ -35,7 +35,7 @@ struct Group {
     /// The number of these trials.
     trials: u64,
     finding: Option<PathBuf>,
-    /// The run of the earliest one.
+    /// The run of the first one, preferably with a plain crash.
     failure: RunResult,
     #[serde(skip)]
     earliest: (usize, SiteTrial),
@@ -111,7 +111,7 @@ impl Exec {
             }
             text.map_or(Ok(()), |text| self.say(&text))
         });
-        failed.order_by_key(|(index, ..)| *index);
+        failed.order_by_key(|(index, trial, _)| (!trial.is_crash(), *index));
         failed.iter().for_each(|(index, trial, outcome)| add(groups, campaign, *index, trial, outcome));
         ran?;
         // The same trial must give the same run from the start as from a snapshot.
@@ -131,7 +131,7 @@ impl Exec {
     }
 }
 
-/// Counts the failures of a trial. The trials come in their order.
+/// Counts the failures of a trial. The first trial of a failure becomes its finding.
 fn add(groups: &mut Groups, campaign: &ExecCampaign, index: usize, trial: &SiteTrial, outcome: &RunResult) {
     for failure in &outcome.failures {
         let group = groups.entry(failure.identity.key()).or_insert_with(|| Group {

@@ -198,7 +198,10 @@ impl Injector {
         self.shared.borrow_mut().progress.stalled_for = Duration::ZERO;
         let this = Rc::new(self);
         this.note_faulty_links(script, Duration::MAX);
-        let _event_counter = this.script_index.is_some().then(|| this.clone().count_events());
+        let counts_sites = weather.is_some_and(|it| {
+            it.has(Kind::CrashPoints) || it.has(Kind::Crashes) || it.has(Kind::PowerLosses)
+        });
+        let _event_counter = this.script_index.is_some().then(|| this.clone().count_events(counts_sites));
         active::begin_rates(this.world, &this.topology, &script.rates);
         let stragglers =
             script.rates.stragglers.map(|by| active::delay_stragglers(this.world, &this.topology, by));
@@ -231,11 +234,11 @@ impl Injector {
         Rc::new(self).follow(0, planner).await;
     }
 
-    /// Adds the events of the servers to the past, until the result is dropped.
-    fn count_events(self: Rc<Self>) -> impl Sized {
+    /// Adds the events of the servers to the past, and perhaps their sites to the log, until the result is dropped.
+    fn count_events(self: Rc<Self>, counts_sites: bool) -> impl Sized {
         next_event(Box::new(move |event| {
             let mut past = self.past.borrow_mut();
-            if past.add(event, &self.topology.servers) && !past.changes_spared_file(event) {
+            if past.add(event, &self.topology.servers) && counts_sites && !past.changes_spared_file(event) {
                 self.shared.borrow_mut().record.reach_site_of(event);
             }
             // Accept no event, so that this callback sees all of them.

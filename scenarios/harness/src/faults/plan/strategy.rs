@@ -109,13 +109,13 @@ fn draw_planners(
 fn share_of_sites(inputs: &PlanInputs<'_>, strategy: Strategy, lacks_episodes: bool) -> u64 {
     let has_points = inputs.weather.has(Kind::CrashPoints);
     match strategy {
-        _ if has_points && lacks_episodes => 100,
-        _ if has_points && inputs.topology.servers.len() == 1 => 75,
-        Episodes | Events if has_points => 75,
-        Episodes => 30,
-        // These faults would break the long chains of the other strategies.
-        _ if has_points => 15,
-        _ => 0,
+        Episodes if !has_points => 30,
+        _ if !has_points => 0,
+        _ if lacks_episodes => 100,
+        Episodes | Events => 75,
+        _ if inputs.topology.servers.len() == 1 => 75,
+        // In a cluster, these faults would break the long chains of the other strategies.
+        _ => 15,
     }
 }
 

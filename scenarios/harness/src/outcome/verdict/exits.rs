@@ -256,7 +256,13 @@ impl ToleratedExit {
 pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = ToleratedExit> {
     children(process).filter(|record| !is_failure_of_child(process, record)).filter_map(|record| {
         let ChildExit { name, exit, origin, .. } = &record.child;
-        let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
+        // The scripts of a sweep ask programs for their answers, and its faults make programs give up.
+        let is_in_sweep =
+            process.subject == ProcessKind::Command && process.expectation == Expectation::Workload;
+        let is_routine = match exit {
+            Exit::Signal(signal) => ROUTINE_SIGNALS.contains(signal),
+            _ => is_in_sweep,
+        };
         let (title, message) = (process.title(&process.role), quoted(origin.message.as_deref()));
         let fault = record.prior_fault.filter(|fault| *fault != PriorFault::Removal);
         let (exit, message) = (&exit.to_string(), &message);

@@ -31,7 +31,7 @@ pub(super) struct BranchRequest {
 pub(super) enum BranchReply {
     Done {
         attempt: Box<RunAttempt>,
-        /// The CPU time of the processes in the sender's snapshot, if it has one.
+        /// The CPU time of the processes in the sender's chain of snapshots, if it has one.
         held_time: Option<Duration>,
     },
     /// The snapshot cannot be used, because the request changes a decision that was made before it.

@@ -165,7 +165,7 @@ impl BranchState {
     fn serve(&mut self) {
         self.snapshot_at = cpu_time();
         let Ok(snapshot) = Snapshot::take() else { return };
-        let held_time = Some(snapshot.processor_time());
+        let (of_programs, is_branch) = (snapshot.processor_time(), self.depth > 0);
         // Collects the branches that have exited.
         let reap = || snapshot.reap(None);
         let end = |child: Option<ForkedWorld>| {
@@ -194,7 +194,13 @@ impl BranchState {
                 end(child.take());
             }
             if let BranchReply::Done { held_time: time, .. } = &mut reply {
-                *time = held_time;
+                // Until a branch has ended, its parent's clock lacks its time, and that of the branches below it.
+                let own = if is_branch {
+                    os::cpu_time() + guard::processor_time_of_children()
+                } else {
+                    Duration::ZERO
+                };
+                *time = Some(of_programs + own + time.unwrap_or_default());
             }
             self.parent.send(&reply);
             self.reported = branch::with_usage(<[Usage]>::to_vec);

@@ -60,6 +60,8 @@ impl Node {
             sleep(POLL).await;
         }
         let _turn = self.turn.lock().await;
+        // The end of the storm starts every node, even one that has nothing left to run.
+        world.stop(id);
         world.replace_program(id, program);
         world.restart(id);
         world.retire(id);
