@@ -47,7 +47,7 @@ pub(super) fn draw(inputs: &PlanInputs<'_>, times: StormTimes, percent: u64) -> 
     if weather.allows(FullDisks) && is_alone && rng.percent(NEARLY_FULL) {
         planners.push(Timeline::boxed(vec![nearly_full_disk(times, &mut rng)]));
     }
-    let strikes_per_round = if is_alone { 4 } else { 2 } << rng.below(2);
+    let strikes_per_round = if is_alone { 6 } else { 2 } << rng.below(2);
     let planner = SitePlanner { weather, times, strikes_per_round, odds: SiteOdds::default(), rng };
     planners.push(Box::new(planner));
     planners
@@ -98,7 +98,7 @@ impl SitePlanner {
         let begin = |kind, lasts, variant| {
             PlanStep::Begin(Fault::new(kind, FaultTargets::at(view.world, &[event.node]), lasts, variant))
         };
-        let lasts = rng.divide_by_up_to(MAX_OUTAGE, 16);
+        let lasts = rng.divide_by_up_to(MAX_OUTAGE, 64);
         if kind.restarts() {
             // Only after a sync is there a moment that no later change offers: the work is durable, but not yet answered.
             let is_after = rng.percent(if *operation == DiskOperation::Sync { 70 } else { 25 });
@@ -106,9 +106,9 @@ impl SitePlanner {
             return complete.into_iter().chain([begin(kind, lasts, Fault::NO_DETAILS)]).collect();
         }
         let mut steps = vec![begin(kind, lasts, if rng.percent(50) { Fault::ONCE } else { Fault::PLAIN })];
-        // A server that has ignored the error still has its data in memory, until it restarts.
-        if let Some(outage) = rng.pick(&outages).filter(|_| rng.percent(75)) {
-            let pause = lasts + rng.divide_by_up_to(MAX_OUTAGE, 16);
+        // A server that has ignored the error still has its data in memory. It must restart before it stores that again.
+        if let Some(outage) = rng.pick(&outages).filter(|_| rng.percent(85)) {
+            let pause = lasts + rng.divide_by_up_to(lasts, 16);
             steps.extend([PlanStep::Sleep(pause), begin(outage, lasts, Fault::NO_DETAILS)]);
         }
         steps
