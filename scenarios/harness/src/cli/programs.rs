@@ -40,6 +40,8 @@ pub struct ExecCampaign {
     pub is_nondeterministic: bool,
     /// How far a sweep has come.
     pub extent: Option<SweepExtent>,
+    /// Why the campaign cannot pass, whatever its runs show.
+    pub obstacle: Option<&'static str>,
     /// The warnings about the test itself.
     pub warnings: Vec<String>,
     _signals: interrupt::SignalGuard,
@@ -87,6 +89,7 @@ impl ExecCampaign {
             allows_no_tests: false,
             is_nondeterministic: false,
             extent: None,
+            obstacle: None,
             warnings: Vec::new(),
             _signals: interrupt::catch(),
         })
@@ -164,7 +167,8 @@ impl ExecCampaign {
     fn result(&self, end: Option<&EarlyEnd>) -> CampaignResult {
         let mut result =
             CampaignResult::new(self.plan.clone(), self.tallies.clone(), self.cpu_ms.iter().sum());
-        if let Some(why) = end.map(|end| end.error.to_string()).or_else(|| self.extent.as_ref()?.obstacle()) {
+        let obstacle = self.obstacle.map(str::to_owned).or_else(|| self.extent.as_ref()?.obstacle());
+        if let Some(why) = end.map(|end| end.error.to_string()).or(obstacle) {
             result = result.ended_early(why);
         }
         result = result.accepting(&self.known);

@@ -50,13 +50,8 @@ impl SweepExtent {
 
     /// Returns why the sweep cannot pass, whatever its trials have shown.
     pub(super) fn obstacle(&self) -> Option<String> {
-        match self.total - self.tried {
-            _ if self.total == 0 => Some("the command changes no file, so no fault can strike it".to_owned()),
-            0 => None,
-            left => {
-                Some(format!("{} not tried, such as `{}`", counted(left as u64, "site"), self.untried[0]))
-            }
-        }
+        let (first, count) = (self.untried.first()?, self.untried.len() as u64);
+        Some(format!("{} not tried in full, such as `{first}`", counted(count, "site")))
     }
 }
 

@@ -133,6 +133,14 @@ pub struct Examination {
     pub(crate) suspicions: Suspicions,
 }
 
+impl Examination {
+    /// Returns what is still of use when the runner has finished: the survey of a sweep.
+    pub(crate) fn for_caller(&self) -> Examination {
+        let rehearsal = RehearsalReport { surveys: self.rehearsal.surveys.clone(), ..Default::default() };
+        Examination { rehearsal, ..Default::default() }
+    }
+}
+
 /// What a rehearsal has found.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RehearsalReport {

@@ -62,9 +62,7 @@ impl<H: Host> Runner<H> {
         }
         let mut first = self.execute(request);
         if !first.result.examination.suspicions.raise_doubts(first.result.verdict) {
-            // Only the survey of a sweep is of use to the caller.
-            let examination = std::mem::take(&mut first.result.examination);
-            first.result.examination.rehearsal.surveys = examination.rehearsal.surveys;
+            first.result.examination = first.result.examination.for_caller();
             return first;
         }
         let mut request = RunRequest { may_branch: false, loops: Vec::new(), ..first.request.clone() };
@@ -98,7 +96,7 @@ impl<H: Host> Runner<H> {
             // A missing file is reported by the command that reads it.
             _ = content.map_or_else(|| fs::remove_file(path), |content| fs::write(path, content));
         }
-        let examination = Default::default();
+        let examination = shown.result.examination.for_caller();
         let result =
             RunResult { verdict, failures, gaps, tested, costs, controls, examination, ..shown.result };
         SeedRun { result, ..shown }

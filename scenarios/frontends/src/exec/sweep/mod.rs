@@ -8,14 +8,14 @@ use std::path::PathBuf;
 use serde::Serialize;
 use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
-use stormglass_harness::internal::sweep::{SWEPT_KINDS, SiteTrial, SweepExtent};
+use stormglass_harness::internal::sweep::{SWEPT_KINDS, SiteTrial, SiteTrials, SweepExtent};
 use stormglass_harness::internal::{
     Catalog, CommandResult, EarlyEnd, ExecCampaign, RunRequest, RunResult, failure_title, print_json, repeats,
 };
 
 use super::Exec;
 use super::seeds::{REDUCED, SAVED};
-use super::steps::{SUCCEEDED, Step, Steps, SweepRun};
+use super::steps::{Step, Steps, SweepRun};
 use super::story::Command;
 
 /// The output of `--json`.
@@ -70,6 +70,59 @@ impl Exec {
         campaign.publish(end, &|_, _| again.clone())
     }
 
+    /// Makes the runs without faults. Returns the trials and their rules, unless no sweep is possible.
+    fn survey(
+        &self,
+        campaign: &mut ExecCampaign,
+        command: &Command,
+        seed: u64,
+    ) -> CommandResult<Option<(SweepRun, Vec<SiteTrials>)>> {
+        let mut controls = vec![SweepRun::Survey];
+        if self.check.is_some() {
+            controls.extend([false, true].map(|has_succeeded| SweepRun::CheckFirst { has_succeeded }));
+        }
+        let requests = controls.into_iter().map(|run| command.in_sweep(run).request(seed));
+        let runs = self.workers.pool().run_all(requests.collect::<Result<_, _>>()?)?;
+        let passes = |index: usize| runs.get(index).is_some_and(|run| run.verdict == Verdict::Holds);
+        let (whole, checks_unfinished, ignores_success) = (&runs[0], passes(1), passes(2));
+        let has_passed_once =
+            whole.failures.iter().all(|it| Step::SecondRun.has(it) || Step::SecondCheck.has(it));
+        let fails_second_check = whole.failures.iter().any(|it| Step::SecondCheck.has(it));
+        let survey = whole.survey().filter(|survey| !survey.is_empty());
+        campaign.obstacle = match survey {
+            _ if !has_passed_once => Some("a sweep needs a run that passes without faults"),
+            None => Some("the program changes no file, so no fault can strike it"),
+            Some(_) if fails_second_check && !checks_unfinished => Some(
+                "the check fails both before the program and after a second run, so it cannot judge an interrupted one",
+            ),
+            Some(_) => None,
+        };
+        let Some(survey) = survey.filter(|_| campaign.obstacle.is_none()) else {
+            let text = if has_passed_once { None } else { campaign.count(whole) };
+            text.iter().try_for_each(|text| self.say(text))?;
+            return Ok(None);
+        };
+        let warnings = [
+            (
+                self.check.is_none(),
+                "without --check, only signals, hangs and a second run that fails are found",
+            ),
+            (
+                ignores_success,
+                "the check passes before the program has run, even with STORMGLASS_SUCCEEDED=1, so it cannot notice that its work is lost",
+            ),
+            (
+                fails_second_check,
+                "the check fails if the program runs twice, so that failure is accepted after each second run",
+            ),
+        ];
+        campaign
+            .warnings
+            .extend(warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text.to_owned())));
+        let of_second_run = whole.failures.iter().map(|failure| failure.identity.key()).collect();
+        Ok(Some((SweepRun::Trial { checks_unfinished, of_second_run }, survey.plan(&SWEPT_KINDS))))
+    }
+
     fn run_sweep(
         &self,
         stories: &Catalog,
@@ -78,28 +131,8 @@ impl Exec {
         seed: u64,
         groups: &mut Groups,
     ) -> CommandResult<()> {
-        let mut controls = vec![SweepRun::Survey];
-        if self.check.is_some() {
-            controls.extend([false, true].map(|has_succeeded| SweepRun::CheckFirst { has_succeeded }));
-        }
-        let requests = controls.into_iter().map(|run| command.in_sweep(run).request(seed));
-        let runs = self.workers.pool().run_all(requests.collect::<Result<_, _>>()?)?;
-        let passes_first = |index: usize| runs.get(index).is_some_and(|run| run.verdict == Verdict::Holds);
-        let survey = &runs[0];
-        if !survey.failures.iter().all(|it| Step::SecondRun.has(it) || Step::SecondCheck.has(it)) {
-            self.say("the sweep needs a run that passes without faults")?;
-            return Ok(campaign.count(survey).map_or(Ok(()), |text| self.say(&text))?);
-        }
-        campaign.warnings.extend(match &self.check {
-            None => Some("without --check, only crashes, hangs and a second run that fails are found".to_owned()),
-            Some(_) => passes_first(2).then(|| {
-                format!("the check passes without the program's work, even with {SUCCEEDED}=1, so it cannot see that work lost")
-            }),
-        });
-        let of_second_run = survey.failures.iter().map(|failure| failure.identity.key()).collect();
-        let command = command.in_sweep(SweepRun::Trial { checks_unfinished: passes_first(1), of_second_run });
-        let sites =
-            survey.survey().filter(|it| !it.is_empty()).map(|it| it.plan(&SWEPT_KINDS)).unwrap_or_default();
+        let Some((run, sites)) = self.survey(campaign, command, seed)? else { return Ok(()) };
+        let command = command.in_sweep(run);
         let request = command.request(seed)?;
         let (mut sample, mut failed) = (None, Vec::new());
         let ran = campaign.sweep(&request, &sites, self.workers, &mut |index, trial, outcome, text| {
