@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::Test;
 use crate::executables::{story, story_as_written};
+use crate::flaky::compiled;
 use crate::shell::{Finished, call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
@@ -16,6 +17,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("sweeps::an_error_may_end_a_command_but_not_crash_it", an_error_may_end_a_command_but_not_crash_it),
     ("sweeps::a_refused_second_run_must_have_done_the_work", a_refused_second_run_must_have_done_the_work),
     ("sweeps::what_is_not_tried_does_not_pass", what_is_not_tried_does_not_pass),
+    ("sweeps::each_round_of_a_short_loop_is_tried", each_round_of_a_short_loop_is_tried),
+    ("sweeps::stores_to_a_mapping_are_torn", stores_to_a_mapping_are_torn),
     ("sweeps::a_stored_sweep_opens", a_stored_sweep_opens),
     ("sweeps::seeds_try_the_sites_of_a_job", seeds_try_the_sites_of_a_job),
     ("sweeps::a_client_on_a_node_has_its_environment", a_client_on_a_node_has_its_environment),
@@ -68,6 +71,9 @@ fn a_finding_replays_and_names_its_files() {
         .stdout("| old: 4 bytes");
     let page = fs::read_to_string(folder.join(finding.replace(".min.json", ".html"))).unwrap();
     assert!(page.contains("data: gone"));
+    // The same bug has other sites now.
+    fs::write(folder.join("c.sh"), script.replace("mv data old", "rm data")).unwrap();
+    call(folder, &format!("replay {finding}")).code(3).stdout("only another `exec --faults`");
 }
 
 fn leftover_locks_are_one_failure() {
@@ -113,6 +119,23 @@ fn what_is_not_tried_does_not_pass() {
     call(folder, "exec --seeds 1 --shrink-time 0 --check false -- true").code(1).stdout("the check ended");
 }
 
+fn each_round_of_a_short_loop_is_tried() {
+    let Some(folder) = story("", "for i in 1 2 3; do echo 2 >gen$i; done") else { return };
+    let options = ["--setup", "echo 1 | tee gen1 gen2 gen3", "--check", "test -s gen2", "--jobs", "4"];
+    sweep(folder.path(), &options).code(1).stdout("crash after `truncate *`").stdout("3 of 3 sites tried");
+}
+
+fn stores_to_a_mapping_are_torn() {
+    let source = "#include <fcntl.h>\n#include <sys/mman.h>\nint main(void) {\n\
+        char *db = mmap(0, 8192, PROT_WRITE, MAP_SHARED, open(\"db\", O_RDWR), 0);\n\
+        for (int round = 0; round < 3; round++) { db[0] = db[4096] = 'b' + round; if (msync(db, 8192, MS_SYNC)) return 1; }\n}";
+    let Some(folder) = compiled(source) else { return };
+    fs::write(folder.path().join("c.sh"), "exec ./a.out").unwrap();
+    let check = "test $(head -c 1 db) = $(tail -c 4096 db | head -c 1)";
+    let found = sweep(folder.path(), &["--setup", "yes a | head -c 8192 >db", "--check", check]).code(1);
+    found.stdout("a power loss before `sync db`");
+}
+
 fn a_stored_sweep_opens() {
     let stored = "format = 3\n[command]\nprogram = '/bin/sh'\narguments = ['-c', 'echo 42 >>/tmp/a']\nfolder = '/'\n\
         environment = []\nreadable = []\nhidden = '/findings'\nprocessors = 1\nmemory = 4294967296\nis_strict = false\n\
@@ -127,7 +150,7 @@ fn a_stored_sweep_opens() {
 fn seeds_try_the_sites_of_a_job() {
     let toml = "[[node]]\nname = 'host'\nsetup = ['sh', '-c', 'echo 1 >old']\nrun = ['sh', 'c.sh']\njob = true\n\
         [[client]]\nname = 'check'\ncount = 2\nphase = 'final'\non = 'host'\nrun = 'grep -q 1 new'\n";
-    let copy = "set -e; test -f old || exit 0; cp old new";
+    let copy = "set -e; sleep 5; test -f old || exit 0; cp old new";
     let Some(folder) = story_as_written(toml, &format!("{copy}; rm old")) else { return };
     let fuzz = |seeds| call(folder.path(), &format!("fuzz s.toml --from 1 --seeds {seeds} --fail-fast"));
     fuzz(9).code(1).stdout("the client check").stdout("fault sites:");

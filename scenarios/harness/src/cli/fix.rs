@@ -137,6 +137,7 @@ impl Verification {
             FixStatus::FailsDifferently { .. }
             | FixStatus::Undecided { .. }
             | FixStatus::Unchanged { .. }
+            | FixStatus::NeedsSweep
             | FixStatus::NoLongerFound { .. } => Verdict::Undecided,
         };
         let is_new = |failure: &&Failure| failure.verdict.is_failure() && !replayed.rules.knows(failure);

@@ -37,7 +37,7 @@ mod select;
 mod shrink;
 pub(crate) mod single_run;
 pub(crate) mod subject;
-pub(crate) mod sweep;
+mod sweep;
 mod synonyms;
 mod trace_diff;
 

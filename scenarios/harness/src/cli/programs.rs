@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use super::progress::Progress;
 use super::publish::ReportOptions;
-use super::sweep::SweepExtent;
 use crate::campaign::{
     Campaign, CampaignEvent, CampaignPlan, CampaignResult, KnownFailures, Schedules, StoryTally, Timer,
     Workers,
@@ -16,6 +15,7 @@ use crate::outcome::{EXEC, Failure, MissingEvidence, RunResult, StoryKind, Verdi
 use crate::report::{self, Overview, VerdictCounts};
 use crate::story::Story;
 use crate::support::{CommandError, CommandResult, interrupt, shell_word};
+use crate::sweep::SweepExtent;
 
 /// A campaign over several programs. The front end calls `begin`, `run` for each program, and `publish`.
 ///

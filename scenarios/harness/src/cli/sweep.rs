@@ -3,57 +3,16 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
-use serde::Serialize;
-
 use super::programs::{ExecCampaign, millis};
 use super::progress::Progress;
 use crate::campaign::{RunRequest, Workers};
-use crate::outcome::{EXEC, Failure, RunOrigin, RunResult, StoryKind};
+use crate::outcome::{EXEC, RunOrigin, RunResult, StoryKind};
 use crate::report;
 use crate::story::Story;
-use crate::support::{CommandResult, counted};
-use crate::sweep::{SWEPT_KINDS, SiteTrial, SiteTrials};
-use crate::weather::Kind;
+use crate::support::CommandResult;
+use crate::sweep::{SiteTrial, SiteTrials, SweepExtent};
 
-const CLAIM: &str = "after each fault, the check passes and the program runs again";
-
-/// How far a sweep has come.
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct SweepExtent {
-    /// The number of sites at which all trials have run, and their faults have struck.
-    pub tried: usize,
-    /// The number of all sites.
-    pub total: usize,
-    /// The names of the other sites.
-    pub untried: Vec<String>,
-    /// The trials that have each failure, by its key and by their positions.
-    #[serde(skip)]
-    failed: BTreeMap<String, BTreeMap<usize, SiteTrial>>,
-}
-
-impl SweepExtent {
-    pub(super) fn summary(&self) -> String {
-        format!("{} of {} tried", self.tried, counted(self.total as u64, "site"))
-    }
-
-    /// Returns a line for each kind of fault that has caused a failure, with its first place.
-    pub(super) fn causes(&self, failure: &Failure) -> Vec<String> {
-        let trials = || self.failed.get(&failure.identity.key()).into_iter().flat_map(BTreeMap::values);
-        let line = |kind: Kind| {
-            let of_kind = || trials().filter(|trial| trial.kind == kind);
-            let (first, count) = (of_kind().next()?, of_kind().count() as u64);
-            let lead = if count > 1 { ", such as one" } else { "" };
-            Some(format!("by {}{lead} {}", counted(count, kind.name().noun), first.place()))
-        };
-        SWEPT_KINDS.into_iter().filter_map(line).collect()
-    }
-
-    /// Returns why the sweep cannot pass, whatever its trials have shown.
-    pub(super) fn obstacle(&self) -> Option<String> {
-        let (first, count) = (self.untried.first()?, self.untried.len() as u64);
-        Some(format!("{} not tried in full, such as `{first}`", counted(count, "site")))
-    }
-}
+const CLAIM: &str = "after each fault, the program runs again and the check passes";
 
 /// Gets each trial with its result, and with its text if it has a failure that is new and not known.
 type TrialDone<'a> = &'a mut dyn FnMut(usize, &SiteTrial, RunResult, Option<String>) -> std::io::Result<()>;
@@ -86,11 +45,21 @@ impl ExecCampaign {
         let (mut waiting, mut reserved) = ((0..most).peekable(), BTreeMap::<u64, VecDeque<usize>>::new());
         let (timer, budget, error) = (self.timer, self.cpu_left, RefCell::new(None));
         let mut next = |worker| {
-            let own = reserved.entry(worker).or_default();
+            let mut own = reserved.remove(&worker).unwrap_or_default();
             if own.is_empty() {
-                let (site, _) = trials[*waiting.peek()?];
-                own.extend(std::iter::from_fn(|| waiting.next_if(|index| trials[*index].0 == site)));
+                own = match waiting.peek() {
+                    Some(&first) => {
+                        std::iter::from_fn(|| waiting.next_if(|at| trials[*at].0 == trials[first].0))
+                            .collect()
+                    }
+                    // The pool ends when a worker gets nothing, so this one helps another, or takes over from a dead one.
+                    None => reserved
+                        .values_mut()
+                        .max_by_key(|rest| rest.len())
+                        .map(|rest| rest.split_off(rest.len() / 2))?,
+                };
             }
+            let own = reserved.entry(worker).or_insert(own);
             let tag = own.pop_front().filter(|_| budget.is_none_or(|budget| timer.read().cpu < budget))?;
             Some(RunRequest {
                 overrides: trials[tag].1.overrides(),

@@ -8,7 +8,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::sites::ReachedSite;
 use super::step::{EventPattern, Script};
 use crate::support::json::nanos;
 use crate::support::{is_default, span};
@@ -32,6 +31,14 @@ pub(crate) struct FaultLog {
     pub(crate) struck: Vec<Kind>,
     /// The fault sites that the run has reached, by a hash of each.
     pub(crate) sites: BTreeMap<u64, ReachedSite>,
+    /// The nodes that a sweep follows, which names their sites in its own way.
+    pub(crate) swept: Vec<stormglass_sim::NodeId>,
+}
+
+/// A site that a run has reached.
+pub(crate) struct ReachedSite {
+    pub(crate) name: String,
+    pub(crate) is_struck: bool,
 }
 
 /// The reason why a fault in a fixed sequence was skipped.

@@ -8,18 +8,12 @@ use stormglass_sim::fs::PowerLoss;
 use stormglass_sim::{NodeId, World};
 
 use super::active;
-use super::log::{FaultLog, FaultRecord, FaultScope};
+use super::log::{FaultLog, FaultRecord, FaultScope, ReachedSite};
 use crate::support::printable;
 use crate::weather::Kind;
 
 /// The most sites that the log of one run names.
 const MAX_LOGGED: usize = 200;
-
-/// A site that a run has reached.
-pub(crate) struct ReachedSite {
-    pub(crate) name: String,
-    pub(crate) is_struck: bool,
-}
 
 /// A fault at one visit of a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -133,6 +127,9 @@ impl FaultLog {
     /// Notes the site of a server's disk change. The change before it tells the first write to a file from later ones.
     pub(super) fn reach_site_of(&mut self, event: &Event) {
         let Action::Changes { operation, path, previous } = &event.action else { return };
+        if self.swept.contains(&event.node) {
+            return;
+        }
         self.reach_site(event.shape, || {
             let context = match previous {
                 None => "a start".to_owned(),

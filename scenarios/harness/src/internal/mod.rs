@@ -71,9 +71,8 @@ pub mod cluster {
 
 /// The sweep of the fault sites of a command.
 pub mod sweep {
-    pub use crate::cli::sweep::SweepExtent;
     pub use crate::faults::sites::relative_path;
-    pub use crate::sweep::{SWEPT_KINDS, SiteTrial, SiteTrials, Sweeper};
+    pub use crate::sweep::{SWEPT_KINDS, SiteTrial, SiteTrials, SweepExtent, Sweeper};
 }
 
 /// The rule that decides whether a system has recovered.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::is_default;
 
-/// The most fault sites that a campaign counts. Generated names that no rule masks would add sites without end.
+/// The most fault sites that a campaign counts. Generated names that no rule masks would add sites endlessly.
 const MAX_SITES: usize = 1000;
 
 /// Counts by the name of a setting or dimension, and then by its value.

@@ -15,9 +15,10 @@ pub(crate) struct SurveyedSite {
     /// The operation and the shape of the path, which sites with other stacks share.
     pub(crate) name: String,
     pub(crate) operation: DiskOperation,
-    pub(crate) visits: u64,
-    pub(crate) first: SiteVisit,
-    pub(crate) last: SiteVisit,
+    /// The number of all its visits.
+    pub(crate) count: u64,
+    /// The first few visits, and the last.
+    pub(crate) visits: Vec<SiteVisit>,
 }
 
 /// The place of a disk change among all those of its command.

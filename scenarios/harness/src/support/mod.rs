@@ -40,8 +40,8 @@ pub use self::log_line::{LogLevel, LogLine};
 pub use self::rng::SmallRng;
 pub use self::shell::shell_word;
 pub(crate) use self::streams::{
-    CANCELLATION, EPISODES, RandomStream, WORKLOAD_PHASES, cancellation_stream, is_kept_by_shrinker,
-    planned_fault_stream, site_stream,
+    CANCELLATION, EPISODES, RandomStream, WORKLOAD_PHASES, aims_at_site, cancellation_stream,
+    is_kept_by_shrinker, planned_fault_stream, site_stream,
 };
 pub use self::terminal::{cut, print_data, print_json, print_json_text, print_line, print_note, printable};
 pub(crate) use self::terminal::{print_ci_commands, print_wrapped_note, reserve_stdout};

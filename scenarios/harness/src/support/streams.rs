@@ -4,7 +4,7 @@
 use std::fmt;
 
 use stormglass_sim::World;
-use stormglass_sim::chance::{Stream, StreamName};
+use stormglass_sim::chance::{Overrides, Stream, StreamName};
 
 use super::fault_table::FaultName;
 
@@ -26,6 +26,11 @@ const SITES: &str = "story/faults/sites/";
 /// Returns the name of the stream that decides, at each visit of a fault site, whether a sweep injects a fault.
 pub(crate) fn site_stream(site: &str) -> String {
     format!("{SITES}{site}")
+}
+
+/// Returns whether overrides aim a fault at a site.
+pub(crate) fn aims_at_site(overrides: &Overrides) -> bool {
+    overrides.points.keys().any(|stream| stream.starts_with(SITES))
 }
 
 const CANCELLATIONS: &str = "cancellations/";

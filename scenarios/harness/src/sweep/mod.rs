@@ -4,6 +4,7 @@
 //! Every visit of a site makes one decision, in a stream that is named after the site, and a trial sets that decision
 //! to its fault. So a finding stores a trial as an override, and trials share the snapshots of `run/branch/`.
 
+mod extent;
 mod plan;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use stormglass_sim::activity::{Action, DiskOperation, Occurrence, each_event};
 use stormglass_sim::time::timeout;
 use stormglass_sim::{NodeId, guard};
 
+pub use self::extent::SweepExtent;
 pub use self::plan::{SiteTrial, SiteTrials};
 use crate::faults::sites::{Side, SiteFault, relative_path, repair_disk, site_name};
 use crate::outcome::survey::{SiteVisit, Survey, SurveyedSite};
@@ -31,6 +33,9 @@ const SUCCESS: &str = "success";
 
 /// The longest time for which a disk stays full, since a correct command may wait for space.
 const LONGEST_FAULT: Duration = Duration::from_secs(60);
+
+/// The most visits of one site that get faults: the first ones, and the last.
+const MAX_VISITS: usize = 6;
 
 /// The faults of a sweep.
 pub const SWEPT_KINDS: [Kind; 5] =
@@ -72,6 +77,7 @@ struct DueSiteFault {
 impl Sweeper {
     /// Begins to follow a node. Its changes wait until [`follow`](Self::follow) runs.
     pub fn new(stage: &Stage, node: NodeId, folder: &Path) -> Sweeper {
+        stage.context().faults.with_log(|log| log.swept.push(node));
         // What is below /dev is in memory, and survives no fault.
         let is_of_disk =
             |action: &Action| matches!(action, Action::Changes { path, .. } if !path.starts_with("/dev/"));
@@ -173,16 +179,12 @@ impl Sweeper {
         if let Some(Surveyor { stack, indices, survey: Survey { sites } }) = &mut self.surveyor {
             let index = *indices.entry((name.to_owned(), stack())).or_insert(sites.len());
             if index == sites.len() {
-                sites.push(SurveyedSite {
-                    name: name.to_owned(),
-                    operation,
-                    visits: 0,
-                    first: visit,
-                    last: visit,
-                });
+                sites.push(SurveyedSite { name: name.to_owned(), operation, count: 0, visits: Vec::new() });
             }
-            sites[index].visits += 1;
-            sites[index].last = visit;
+            let site = &mut sites[index];
+            site.count += 1;
+            site.visits.truncate(MAX_VISITS - 1);
+            site.visits.push(visit);
         }
         nth
     }

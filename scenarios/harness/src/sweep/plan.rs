@@ -80,8 +80,7 @@ impl Survey {
         let mut plan = vec![SiteTrials { name: SUCCESS.to_owned(), trials: at_success.collect() }];
         let mut tried = BTreeSet::new();
         for site in self.ranked() {
-            let visits = if site.visits > 1 { vec![site.first, site.last] } else { vec![site.first] };
-            let trials = visits.into_iter().flat_map(|visit| trials_at(site, visit, &mut tried));
+            let trials = site.visits.iter().flat_map(|visit| trials_at(site, *visit, &mut tried));
             plan.push(SiteTrials { name: site.name.clone(), trials: trials.collect() });
         }
         plan.iter_mut().for_each(|site| site.trials.retain(|trial| kinds.contains(&trial.kind)));
@@ -99,7 +98,7 @@ impl Survey {
                 DiskOperation::Remove | DiskOperation::Truncate | DiskOperation::Sync => 1,
                 DiskOperation::Create | DiskOperation::Write => 2,
             };
-            ranked.push(((round, urgency, site.visits), site));
+            ranked.push(((round, urgency, site.count), site));
         }
         ranked.order_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, site)| site).collect()
@@ -117,14 +116,18 @@ fn trials_at(site: &SurveyedSite, visit: SiteVisit, tried: &mut BTreeSet<Remains
         let changes = visit.changes + u64::from(has_happened && !is_sync);
         let syncs = visit.syncs + u64::from(has_happened && is_sync);
         let mut outages = vec![(SiteFault::Crash(side), Remains::Everything { changes })];
+        // Stores to a mapped file are no changes, so the disk before a sync may differ from all that were tried.
+        let may_be_new = is_sync && !has_happened;
         // Before the first change, a power loss has nothing to take.
-        if changes > 0 {
+        if changes > 0 || is_sync {
             outages.push((SiteFault::PowerLoss(side, 0), Remains::Synced { syncs, second: visit.second }));
             let part = |state| (SiteFault::PowerLoss(side, state), Remains::Part { changes, syncs, state });
             outages.extend((1..=states).map(part));
         }
         faults.extend(
-            outages.into_iter().filter_map(|(fault, remains)| tried.insert(remains).then_some(fault)),
+            outages
+                .into_iter()
+                .filter_map(|(fault, remains)| (tried.insert(remains) || may_be_new).then_some(fault)),
         );
     }
     faults.sort_unstable();
@@ -144,15 +147,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rename_comes_first_and_each_state_of_the_disk_gets_one_crash() {
+    fn a_rename_comes_first_and_a_crash_between_two_changes_is_tried_once() {
         let site = |operation: DiskOperation, changes, syncs| {
             let first = SiteVisit { changes, syncs, ..SiteVisit::default() };
-            SurveyedSite { name: operation.verb().into(), operation, visits: 1, first, last: first }
+            SurveyedSite { name: operation.verb().into(), operation, count: 1, visits: vec![first] }
         };
         use DiskOperation::{Create, Rename, Sync, Write};
         let sites = vec![site(Create, 0, 0), site(Write, 1, 0), site(Sync, 2, 0), site(Rename, 2, 1)];
         let plan = Survey { sites }.plan(&[Kind::Crashes]);
         let crashes = Vec::from_iter(plan.iter().map(|site| (&*site.name, site.trials.len())));
-        assert_eq!(crashes, [(SUCCESS, 0), ("rename", 2), ("sync", 0), ("create", 2), ("write", 0)]);
+        assert_eq!(crashes, [(SUCCESS, 0), ("rename", 2), ("sync", 1), ("create", 2), ("write", 0)]);
     }
 }

@@ -25,7 +25,7 @@ impl Files {
     pub(in crate::exec) fn of(world: World, node: NodeId) -> Files {
         let paths = world.files_under(node, Path::new("/"));
         let read = |path: PathBuf| {
-            let length = world.disk(node, |disk| disk.metadata(&path)).ok()?.len();
+            let length = world.disk(node, |disk| disk.metadata(&path)).ok().filter(|it| it.is_file())?.len();
             let bytes = (length <= MAX_COMPARED).then(|| world.disk(node, |disk| disk.content(&path)).ok());
             Some((path, Content { length, hash: bytes.flatten().map(|bytes| hash_text(&bytes[..])) }))
         };

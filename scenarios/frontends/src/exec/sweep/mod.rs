@@ -104,6 +104,10 @@ impl Exec {
         };
         let warnings = [
             (
+                self.check.is_some() && !checks_unfinished,
+                "the check fails before the program has run, so after an interrupted run it waits for the second one",
+            ),
+            (
                 self.check.is_none(),
                 "without --check, only signals, hangs and a second run that fails are found",
             ),

@@ -168,6 +168,18 @@ impl Reader<'_> {
         Ok(Command { name, executable, arguments })
     }
 
+    /// Copies the `files` of a table, and returns their modes.
+    fn copy_files(&mut self, group: &Group) -> Result<Vec<Mode>, StoryFileError> {
+        let mut modes = Vec::new();
+        for (target, given) in &group.files {
+            let [source, target] =
+                [self.fill(given.get_ref(), given)?, self.fill(target, given)?].map(PathBuf::from);
+            let copied = copy(self.folder, &source, &on_node(self.base, &target), &mut self.files, 0);
+            modes.extend(copied.map_err(|why| StoryFileError::at(given, why))?);
+        }
+        Ok(modes)
+    }
+
     fn optional(&mut self, key: &str, words: Option<&Words>) -> Result<Option<Command>, StoryFileError> {
         words.map(|words| self.command(key, words)).transpose()
     }
@@ -233,13 +245,7 @@ impl Member {
             Reader { host: &host, nodes, folder, base: None, settings: &settings, files: BTreeMap::new() };
         let on = group.on.as_ref().map(|name| reader.node(name)).transpose()?;
         reader.base = image::base_of(file, on.map_or(&host, |at| &nodes[at]));
-        let mut modes = Vec::new();
-        for (target, given) in &group.files {
-            let [source, target] =
-                [reader.fill(given.get_ref(), given)?, reader.fill(target, given)?].map(PathBuf::from);
-            let copied = copy(folder, &source, &on_node(reader.base, &target), &mut reader.files, 0);
-            modes.extend(copied.map_err(|why| StoryFileError::at(given, why))?);
-        }
+        let modes = reader.copy_files(group)?;
         let none = Default::default();
         let first = if host.index == 1 { &group.first } else { &none };
         let mut environment = BTreeMap::new();

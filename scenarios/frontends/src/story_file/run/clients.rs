@@ -76,15 +76,7 @@ impl Client {
             return client(adapter.host, task::spawn(adapter.work(pace)).map(drop).boxed_local());
         }
         let (program, hung) = HungClient::listen(run, member, observed_program(run, member));
-        // Being killed is acceptable for a `workload` client, and for a client that runs on a
-        // server's node during the storm. All other clients must run to completion.
-        let may_be_stopped =
-            may_fail || member.is_workload || server.is_some() && member.phase == Phase::Storm;
-        let expectation = match member.phase {
-            _ if may_be_stopped => Expectation::Workload,
-            Phase::Setup => Expectation::Prerequisite,
-            _ => Expectation::Job,
-        };
+        let expectation = expectation_of(member, may_fail);
         let log = ProcessLog::new(
             &run.stage,
             Process::new(&member.host.name, &member.host.group, ProcessKind::Client, expectation)
@@ -143,6 +135,17 @@ impl Client {
             Some(job) => job.kill(),
             None => world.stop(self.started.host),
         }
+    }
+}
+
+/// Being killed is acceptable for a `workload` client, and for a client that runs on a server's node during the storm.
+/// All other clients must run to completion.
+fn expectation_of(member: &Member, may_fail: bool) -> Expectation {
+    match member.phase {
+        _ if may_fail || member.is_workload => Expectation::Workload,
+        Phase::Storm if member.on.is_some() => Expectation::Workload,
+        Phase::Setup => Expectation::Prerequisite,
+        _ => Expectation::Job,
     }
 }
 

@@ -26,8 +26,8 @@ pub(crate) use self::saved::measure_rare_finding;
 pub(crate) use self::similar_runs::SimilarRuns;
 use super::reproduction::Reproduction;
 use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
-use crate::outcome::{Failure, Remark, RunResult, Tolerance, Verdict};
-use crate::support::{CommandError, Stopwatch};
+use crate::outcome::{Failure, Remark, RunResult, StoryKind, Tolerance, Verdict};
+use crate::support::{CommandError, Stopwatch, aims_at_site};
 pub(crate) use file_system::OnExt4;
 
 /// Measuring a reproduction rate stops after this many reproductions or [`MAX_MEASURED`] runs.
@@ -83,6 +83,9 @@ pub(crate) enum FixStatus {
     /// The similar runs passed, but this build does not find the failure in the original programs either.
     #[serde(rename = "undecided")]
     NoLongerFound { passed: u64 },
+    /// The finding is one trial of a sweep. A changed program has other sites, which only another sweep lists.
+    #[serde(rename = "undecided")]
+    NeedsSweep,
 }
 
 impl FixStatus {
@@ -117,6 +120,7 @@ impl FixStatus {
             Self::Undecided { needed: Some(_), .. }
                 | Self::Undecided { passed: 0, .. }
                 | Self::Unchanged { passed: 0 }
+                | Self::NeedsSweep
         )
     }
 
@@ -128,7 +132,8 @@ impl FixStatus {
             | Self::Verified { .. }
             | Self::Undecided { .. }
             | Self::Unchanged { .. }
-            | Self::NoLongerFound { .. } => None,
+            | Self::NoLongerFound { .. }
+            | Self::NeedsSweep => None,
         }
     }
 }
@@ -152,6 +157,9 @@ impl fmt::Display for FixStatus {
                     "its fix was verified before by {passed_before} runs, and {passed} similar runs pass now"
                 )
             }
+            Self::NeedsSweep => f.write_str(
+                "undecided: this trial passes now, but only another `exec --faults` can show a fix",
+            ),
             Self::Unchanged { passed } => write!(
                 f,
                 "undecided: {passed} similar runs passed, but the programs have not changed since the failure"
@@ -188,6 +196,11 @@ pub(crate) fn measure(
     )
 }
 
+fn is_trial_of_sweep(finding: &SavedRun) -> bool {
+    finding.expected.as_ref().is_some_and(|run| run.profile == StoryKind::Command)
+        && aims_at_site(&finding.overrides)
+}
+
 /// Adds tries to `baseline`, until it has `enough_failures` or `max_tries`.
 fn measure_further(
     finding: &SavedRun,
@@ -201,7 +214,10 @@ fn measure_further(
     // Such a run has exhausted its CPU time or memory, or was killed and so has no digest.
     let hangs =
         |run: &RunResult| run.is_cut_short() || run.digest.is_none() && run.verdict == Verdict::Liveness;
-    if !finding.is_of_system_failure() || finding.expected.as_ref().is_some_and(hangs) {
+    if !finding.is_of_system_failure()
+        || is_trial_of_sweep(finding)
+        || finding.expected.as_ref().is_some_and(hangs)
+    {
         return Ok(baseline);
     }
     let own_failures = finding.failures();
@@ -263,6 +279,9 @@ pub(crate) fn verify(
     time: TimeBudget,
     progress: &dyn Fn(String),
 ) -> Result<FixStatus, CommandError> {
+    if is_trial_of_sweep(finding) {
+        return Ok(FixStatus::NeedsSweep);
+    }
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
     let (count, passed) = if wanted.is_none() { record.progress(baseline) } else { (0, 0) };

@@ -45,6 +45,7 @@ impl Phases {
         let servers = servers.into_iter().max_by_key(Vec::len).unwrap_or_default();
         let earlier_syncs = Vec::from_iter(servers.iter().map(|node| self.world.syncs(*node)));
         sleep(WORKLOAD).await;
+        self.await_surveys().await;
         match &participants.driver {
             Some(driver) => self.rehearse_operations(driver, front_end, plan).await,
             None => self.evidence.rehearsal().baseline = Some(Baseline::default()),
@@ -79,6 +80,16 @@ impl Phases {
             if let Some(node) = nodes.rfind(|node| targets.contains(node) && self.world.is_up(*node)) {
                 self.rehearse_restart(participants, node).await;
             }
+        }
+    }
+
+    /// Waits until the jobs have finished, since the seeds take their faults from the sites that these reach now.
+    async fn await_surveys(&self) {
+        let deadline = self.world.now() + self.plan.deadline;
+        while self.evidence.rehearsal().surveys.len() < self.faults.log().swept.len()
+            && self.world.now() < deadline
+        {
+            sleep(WORKLOAD).await;
         }
     }
 
