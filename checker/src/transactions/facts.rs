@@ -74,6 +74,8 @@ pub(super) struct Facts<'a> {
     pub(super) has_unclear_reads: bool,
     /// The last write of each transaction to each key.
     pub(super) last: FxHashMap<(u32, u32), u32>,
+    /// For each write, the previous one of its transaction to its key, if there is one.
+    pub(super) previous: FxHashMap<At, u32>,
     /// The anomalies that do not depend on the order of the transactions; the first one of each kind.
     pub(super) anomalies: BTreeMap<Phenomenon, Anomaly>,
 }
@@ -96,6 +98,7 @@ impl<'a> Facts<'a> {
             first_repeat: None,
             has_unclear_reads: false,
             last: FxHashMap::default(),
+            previous: FxHashMap::default(),
             anomalies: BTreeMap::new(),
         };
         let numbers = facts.number_keys()?;
@@ -104,7 +107,7 @@ impl<'a> Facts<'a> {
         reads::check(&mut facts, &numbers);
         facts.list_writes(&numbers);
         // What follows does not need them, and they are large.
-        (facts.writers, facts.repeated, facts.last) = Default::default();
+        (facts.writers, facts.repeated, facts.last, facts.previous) = Default::default();
         Ok(facts)
     }
 
@@ -140,8 +143,10 @@ impl<'a> Facts<'a> {
             for (op, micro) in transaction.ops.iter().enumerate() {
                 let Some(value) = micro.written() else { continue };
                 let key = numbers[micro.key()];
-                self.last.insert((txn as u32, key as u32), op as u32);
                 let at = At::new(txn, op);
+                if let Some(previous) = self.last.insert((txn as u32, key as u32), op as u32) {
+                    self.previous.insert(at, previous);
+                }
                 let known = *self.writers.entry((key as u32, value)).or_insert(at);
                 if known == at {
                     continue;

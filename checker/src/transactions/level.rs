@@ -77,6 +77,17 @@ impl Level {
         }
     }
 
+    /// Returns the levels that this one implies and that need a search, the strongest first.
+    pub(super) fn weaker(self) -> impl Iterator<Item = Level> {
+        let is_implied =
+            move |level: &Level| level.cycles() <= self.cycles() && level.beyond() <= self.beyond();
+        Level::ALL
+            .into_iter()
+            .rev()
+            .filter(is_implied)
+            .filter(move |it| ![self, Level::ReadCommitted].contains(it))
+    }
+
     pub(super) fn cycles(self) -> Cycles {
         match self {
             Level::ReadCommitted => Cycles::OfDependencies,

@@ -143,13 +143,23 @@ fn check_level(
         Ok(facts) => facts,
         Err(why) => return Verdict::Undecided { explored: 0, why },
     };
+    let verdict = decide(&facts, level, budget);
+    if !matches!(verdict, Verdict::Undecided { why: Why::States, .. }) {
+        return verdict;
+    }
+    // The searches of the levels differ, so that of a weaker one may find a violation that this one misses.
+    let mut weaker = level.weaker().map(|weaker| decide(&facts, weaker, budget));
+    weaker.find(|verdict| matches!(verdict, Verdict::Violated { .. })).unwrap_or(verdict)
+}
+
+fn decide(facts: &Facts<'_>, level: Level, budget: Budget) -> Verdict {
     if !facts.has_unclear_reads {
-        return check_facts(&facts, level, budget);
+        return check_facts(facts, level, budget);
     }
     // What the other reads violate stays violated, and has a cycle that shows it.
-    match check_facts(&facts, level, first(history, budget)) {
+    match check_facts(facts, level, first(facts.history, budget)) {
         violated @ Verdict::Violated { .. } => violated,
-        _ => repeated::decide(&facts, level, budget),
+        _ => repeated::decide(facts, level, budget),
     }
 }
 

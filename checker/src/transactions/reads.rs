@@ -288,15 +288,13 @@ fn check_longest<'a>(facts: &mut Facts<'a>, key: usize, longest: ListRead<'a>) -
 /// Checks that the appends of a transaction are seen in its order, and none without the earlier ones.
 fn check_own_order(facts: &mut Facts<'_>, reader: At, order: &[At]) {
     let history = facts.history;
-    let mut next: FxHashMap<usize, usize> = FxHashMap::default();
+    let mut seen: FxHashMap<usize, usize> = FxHashMap::default();
     for at in order {
         let micro = &history[at.txn()].ops[at.op()];
-        let from = next.insert(at.txn(), at.op() + 1).unwrap_or(0);
-        let is_append = |op: &usize| {
-            let other = &history[at.txn()].ops[*op];
-            other.written().is_some() && other.key() == micro.key()
-        };
-        if let Some(skipped) = (from..at.op()).find(is_append) {
+        let last_seen = seen.insert(at.txn(), at.op());
+        let before = |op: &usize| facts.previous.get(&At::new(at.txn(), *op)).map(|op| *op as usize);
+        let earlier = std::iter::successors(before(&at.op()), before);
+        if let Some(skipped) = earlier.take_while(|op| Some(*op) > last_seen).last() {
             let (own, before) = (what(micro), did(history, At::new(at.txn(), skipped)));
             let sentence = format!("{}, but {before} before it {own}", did(history, reader));
             facts.wrong(Phenomenon::IncompatibleOrder, &[reader.txn(), at.txn()], sentence);

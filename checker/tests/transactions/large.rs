@@ -166,3 +166,36 @@ fn long_histories_with_repeated_values_are_decided() {
     let little = Budget { states: 100, ..Budget::default() };
     assert!(matches!(check(&wrong, Level::StrictSerializable, little), Verdict::Undecided { .. }));
 }
+
+/// Returns a serial history of blind writes and reads of registers. One read near the end returns an old value.
+fn serial_but_stale(seed: u64, count: u64) -> Vec<Transaction> {
+    let (mut rng, mut versions, mut value) = (Rng(seed), vec![vec![]; 20], 0);
+    let transaction = |at: u64| {
+        let mut keys = Vec::from_iter((0..=rng.below(4)).map(|_| rng.below(20) as usize));
+        keys.sort_unstable();
+        keys.dedup();
+        let op = |(place, key): (usize, usize)| {
+            let is_stale = at == count * 9 / 10 && place == 0;
+            if !is_stale && rng.below(2) == 0 {
+                value += 1;
+                versions[key].push(value);
+                return Op::write(key as i64, value);
+            }
+            let seen = versions[key].iter().rev().nth(if is_stale { 20 } else { 0 });
+            seen.map_or(Op::null(key as i64), |seen| Op::read(key as i64, *seen))
+        };
+        let ops = keys.into_iter().enumerate().map(op).collect();
+        Transaction::ok(at, at + rng.below(10), at + 10 + rng.below(10), ops)
+    };
+    (0..count).map(transaction).collect()
+}
+
+/// With these seeds, the search for a serial order gives up, and that for snapshots does not.
+#[test]
+fn a_violation_of_a_weaker_level_decides_a_stronger_one() {
+    for seed in [93, 115, 214] {
+        let (history, budget) = (serial_but_stale(seed, 500), Budget { states: 30_000, memo: 2_000 });
+        let is_violated = |level| matches!(check(&history, level, budget), Verdict::Violated { .. });
+        assert!(is_violated(Level::SnapshotIsolation) && is_violated(Level::Serializable), "seed {seed}");
+    }
+}
