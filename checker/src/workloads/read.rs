@@ -164,8 +164,9 @@ fn of_line(object: &Value, options: &Options) -> Result<(Process, Operation), Ex
 /// Returns whether a field seems to be meant as the time of the return. As a mere detail, it would leave the
 /// outcome unknown, which can hide a violation.
 fn is_misspelt_return(object: &Value, name: &str, value: &Value) -> bool {
-    object.get("return").is_none()
-        && is_misspelling(name, "return")
+    // The name comes first, since looking a field up takes as long as the object is.
+    is_misspelling(name, "return")
+        && object.get("return").is_none()
         && value.whole() > object.get("call").and_then(Value::whole)
 }
 
