@@ -14,6 +14,9 @@ use crate::round_robin::{self, Decision, Partition};
 use crate::verdict::{Budget, CheckResult, Verdict, Why};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+/// The number of operations that take longer to decide without search than a thread takes to start.
+const OPERATIONS_PER_THREAD: usize = 2_000;
+
 /// Checks whether a history is linearizable.
 ///
 /// ```
@@ -234,7 +237,8 @@ fn rulings_on(cores: usize, object: &(dyn Object + Sync), parts: &Partitions) ->
     };
     let mut rulings: Vec<Option<(Path, Ruling)>> = (0..parts.len()).map(|_| None).collect();
     std::thread::scope(|scope| {
-        let others: Vec<_> = (1..cores.min(parts.len())).map(|_| scope.spawn(work)).collect();
+        let threads = cores.min(parts.len()).min(parts.operations().div_ceil(OPERATIONS_PER_THREAD));
+        let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
         let mut found = work();
         for other in others {
             found.extend(other.join().unwrap_or_default());

@@ -112,9 +112,7 @@ pub(crate) fn combine(
         let part = || Partition::of(object, &workspace.parts, place);
         let ruling = match ruling {
             Ruling::Wrong(replies) => {
-                let views = part().views(object);
-                let entries = object.entries(&views);
-                Ruling::Wrong(direct::alone(object, &views, &entries, path, replies, Fault::None))
+                Ruling::Wrong(direct::alone(object, &part().views(object), replies, Fault::None))
             }
             ruling => ruling,
         };
@@ -134,7 +132,8 @@ pub(crate) fn combine(
                 report(Progress::Refuted { key: part.key, path });
                 let views = part.views(object);
                 let core = shrink::shrink_replies(object, &views, &replies);
-                let dead_end = direct::dead_end(object, &views, part.key);
+                let end = core.operations.iter().filter_map(|index| object.view(*index).ret).max();
+                let dead_end = direct::dead_end(object, &views, part.key, end.unwrap_or(u64::MAX));
                 result.verdict = refuted(part.key, core, dead_end);
                 result.refuted_by = Some(path);
                 return;
@@ -194,7 +193,11 @@ fn searched(
     }
 }
 
-fn refuted(key: Option<&str>, core: Core, dead_end: DeadEnd) -> Verdict {
+fn refuted(key: Option<&str>, mut core: Core, dead_end: DeadEnd) -> Verdict {
+    // Only in a minimal set is every reply needed. In another, the first one that no order explains is to blame.
+    if !core.minimal && !dead_end.foreseen && core.operations.contains(&dead_end.culprit) {
+        core.culprit = dead_end.culprit;
+    }
     Verdict::NotLinearizable(Box::new(Counterexample {
         key: key.map(str::to_owned),
         operations: core.operations,
@@ -207,8 +210,7 @@ fn refuted(key: Option<&str>, core: Core, dead_end: DeadEnd) -> Verdict {
     }))
 }
 
-/// Returns the deepest dead end of a partition whose search was pruned earlier; `known` if finding it takes
-/// too long.
+/// Returns the deepest dead end of a partition whose search was pruned earlier, as far as it can be found quickly.
 fn deepest(
     object: &dyn Object,
     (key, views): (Option<&str>, &[View]),
@@ -224,6 +226,6 @@ fn deepest(
     let Ok(mut search) = plain_search(object, views) else { return known };
     match search.run(allowance, usize::MAX) {
         Status::Refuted => search.dead_end(key),
-        _ => known,
+        _ => direct::dead_end(object, views, key, known.end),
     }
 }

@@ -128,7 +128,16 @@ impl<'a, M: Model> Explainer<'a, M> {
             true => others.clone().max_by_key(|index| self.history[*index].returned_at()),
             false => None,
         };
+        let is_stuck = found.candidates.contains(&found.culprit);
         let what = match before {
+            // Any of many replies may be the wrong one.
+            _ if !found.minimal && !is_stuck && found.operations.len() > 4 => {
+                let count = found.operations.len();
+                format!(
+                    "no order explains the replies to these {count} operations, up to {}",
+                    self.name(found.culprit)
+                )
+            }
             Some(index) => {
                 let other = &self.history[index];
                 let distance = match culprit.call - other.returned_at().unwrap_or(culprit.call) {

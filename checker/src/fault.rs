@@ -33,6 +33,10 @@ pub enum Fault {
     UnknownMakesNothing,
     /// Trusts the result of the search without unlikely operations.
     OptimismBelieved,
+    /// No fault: the breadth-first search runs alone, which otherwise only long searches reach.
+    SweepsAtOnce,
+    /// Lets the breadth-first search run alone, and trusts it although it has dropped or merged configurations.
+    SweepBelieved,
     /// Registers: ignores conflicts with a chain that fits into one instant.
     BackwardZonesIgnored,
     /// Chains: lets a level begin before an earlier one.

@@ -134,6 +134,15 @@ pub trait Model {
         Role::Other
     }
 
+    /// Returns a part of the effect of an operation that has no [`role`](Model::role), such as its effect on the
+    /// total of a bank. Any answer but [`Role::Other`] is a promise: every legal sequence is legal for these
+    /// roles, too. So they can show a violation, and never a pass.
+    #[doc(hidden)]
+    fn coarse_role<'a>(&self, input: &'a Self::Input, output: Option<&'a Self::Output>) -> Role<'a> {
+        let _ = (input, output);
+        Role::Other
+    }
+
     /// Returns the number of steps that another process has computed for this model so far, or `None` if
     /// the model computes its own. External steps are slow, so they limit the effort for a counterexample.
     #[doc(hidden)]

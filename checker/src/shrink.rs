@@ -33,6 +33,8 @@ const MEMO: usize = 1_000_000;
 const MIN_STATES: u64 = 4_000_000;
 /// The cost of one check without a search, in states per operation.
 const COST_PER_OPERATION: u64 = 8;
+/// The number of checks of a whole partition that minimizing may cost in addition, however long it is.
+const CHECKS: u64 = 16;
 /// The initial budget of states for one search. Undecided checks are retried with more once fewer replies are
 /// left.
 const FIRST_ALLOWANCE: u64 = 1_000;
@@ -54,10 +56,12 @@ pub(crate) fn shrink(object: &dyn Object, views: &[View], dead_end: &DeadEnd, ex
     // The search never got past this instant: the replies to later calls make no difference.
     let end = dead_end.end;
     let keep = |view: &View| view.ret.is_some() && view.call <= end;
+    // If the verdict was hard to reach, searches with fewer replies rarely end.
+    let effort = explored.saturating_mul(16).min(explored.max(MIN_WASTE));
     let mut minimizer = Minimizer {
         culprit: dead_end.culprit,
-        left: explored.saturating_mul(16).saturating_add(MIN_STATES),
-        waste_left: explored.saturating_mul(16).saturating_add(MIN_WASTE),
+        left: effort.saturating_add(MIN_STATES),
+        waste_left: effort.saturating_add(MIN_WASTE),
         most: explored.saturating_mul(2).saturating_add(50_000),
         ..Minimizer::new(object, views, keep)
     };
@@ -164,7 +168,7 @@ impl<'a> Minimizer<'a> {
             object,
             operations,
             culprit: 0,
-            left: MIN_STATES,
+            left: MIN_STATES + CHECKS * COST_PER_OPERATION * views.len() as u64,
             waste_left: MIN_WASTE,
             each: FIRST_ALLOWANCE,
             most: 1_000_000,

@@ -1,6 +1,6 @@
 //! The dead end of a partition that was refuted without search, in the form in which a search reports it.
 
-use super::{Room, Ruling, rule_once, witness};
+use super::{Room, Ruling, decide, witness};
 use crate::fault::Fault;
 use crate::object::{Object, View};
 use crate::sort::Sort;
@@ -10,41 +10,43 @@ use rustc_hash::FxHashMap;
 /// The number of configurations per operation that the search for a prefix may enter.
 const STATES: u64 = 16;
 
-/// Returns a linearization of these operations, if one is found quickly.
-fn explain(object: &dyn Object, views: &[View], room: &mut Room) -> Option<Vec<usize>> {
-    match rule_once(object, views, Fault::None, room).1 {
-        Ruling::Holds(order) => return Some(order),
-        Ruling::Wrong(_) => return None,
+/// Returns a linearization of these operations, or whether there is certainly none.
+fn explain(object: &dyn Object, views: &[View], room: &mut Room) -> Result<Vec<usize>, bool> {
+    match decide(&object.entries(views), Fault::None, room).1 {
+        Ruling::Holds(order) => return Ok(order),
+        Ruling::Wrong(_) => return Err(true),
         Ruling::Unsure => {}
     }
     let states = STATES * (views.len() as u64 + STATES);
-    let mut search = search(object, views, Fault::None, usize::MAX).ok()?;
+    let mut search = search(object, views, Fault::None, usize::MAX).map_err(|_| false)?;
     let status = search.run(states, usize::try_from(2 * states).unwrap_or(usize::MAX));
     if status != Status::Found {
-        return None;
+        return Err(status == Status::Refuted);
     }
     let places: FxHashMap<usize, usize> = views.iter().map(|view| view.index).zip(0..).collect();
-    Some(search.witness().iter().map(|index| places[index]).collect())
+    Ok(search.witness().iter().map(|index| places[index]).collect())
 }
 
 /// Returns the longest prefix, in the order of returns, that has a linearization, extended by any legal
-/// operation until there is none.
-pub(crate) fn dead_end(object: &dyn Object, views: &[View], key: Option<&str>) -> DeadEnd {
+/// operation until there is none. The replies up to the instant `wrong` are known to have no linearization.
+pub(crate) fn dead_end(object: &dyn Object, views: &[View], key: Option<&str>, wrong: u64) -> DeadEnd {
     let mut by_ret: Vec<usize> = (0..views.len()).filter(|at| views[*at].ret.is_some()).collect();
     by_ret.order_by_key(|at| (views[*at].ret, views[*at].call, *at));
-    // Forgetting replies only permits more, so bisection finds the first return that cannot be explained.
-    let (mut explained, mut too_many) = (0, by_ret.len());
-    let (mut order, mut room) = (Vec::new(), Room::default());
+    // Forgetting replies only permits more, so bisection finds the first return that cannot be explained. That
+    // is usually the last one up to `wrong`.
+    let (mut explained, mut too_many) = (0, by_ret.partition_point(|at| views[*at].ret <= Some(wrong)));
+    let (mut order, mut room, mut is_certain) = (Vec::new(), Room::default(), true);
+    let mut next = too_many.saturating_sub(1);
     while explained + 1 < too_many {
-        let half = explained.midpoint(too_many);
         let mut cut = views.to_vec();
-        for at in &by_ret[half..] {
+        for at in &by_ret[next..] {
             cut[*at] = cut[*at].forgotten();
         }
         match explain(object, &cut, &mut room) {
-            Some(found) => (explained, order) = (half, found),
-            None => too_many = half,
+            Ok(found) => (explained, order) = (next, found),
+            Err(is_wrong) => (too_many, is_certain) = (next, is_wrong),
         }
+        next = explained.midpoint(too_many);
     }
     // Forgotten operations at the end are not needed, and may have been called after the next operation
     // returned.
@@ -81,7 +83,7 @@ pub(crate) fn dead_end(object: &dyn Object, views: &[View], key: Option<&str>) -
                 candidates: waiting.iter().map(|at| views[*at].index).collect(),
                 state: run.show(key),
                 end: end.unwrap_or(u64::MAX),
-                foreseen: false,
+                foreseen: !is_certain,
             };
         };
         is_placed[at] = true;

@@ -97,7 +97,7 @@ fn check_minimal_holds(entries: &[Entry<'_>], by_owner: &[(u64, bool, usize)], f
             let call = by_ret.get(after).map_or(perhaps, |(_, call)| *call);
             placed.push((Place { chain: chains::FIRST + 1 + at, level: 0 }, at));
             placed.push((Place { chain: chains::FIRST + 1 + at, level: 1 }, all.len()));
-            all.push(Entry { role: Role::Look, call, ret: u64::MAX, completed: false });
+            all.push(Entry { role: Role::Look, call, ret: u64::MAX, completed: false, is_coarse: false });
         }
         placed
             .extend(owned.releases.iter().map(|at| (Place { chain: chains::FIRST + 1 + at, level: 0 }, *at)));
@@ -232,7 +232,13 @@ impl Holds<'_, '_> {
         let release = release.unwrap_or(self.all.len());
         if release == self.all.len() {
             let call = if self.fault == Fault::LocksFreeThemselves { 0 } else { u64::MAX };
-            self.all.push(Entry { role: Role::Look, call, ret: u64::MAX, completed: false });
+            self.all.push(Entry {
+                role: Role::Look,
+                call,
+                ret: u64::MAX,
+                completed: false,
+                is_coarse: false,
+            });
         }
         let chain = chains::FIRST + 1 + acquire;
         self.placed.push((Place { chain, level: 0 }, acquire));

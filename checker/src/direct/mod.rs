@@ -9,7 +9,7 @@
 //!
 //! - [`registers`]: writes, reads and compare-and-sets, by clusters of one value and chains of
 //!   compare-and-sets;
-//! - [`appends`]: appends, puts and reads, by the longest value read;
+//! - [`appends`]: texts with appends, as registers whose values are the prefixes of those that were read;
 //! - [`lists`]: lists that only grow, by the longest one read;
 //! - [`versions`]: puts that name the version they replace, by version;
 //! - [`queues`]: first-in, first-out queues, value by value;
@@ -18,15 +18,17 @@
 //! - [`counts`]: counters, by the number of increments before each read, and [`sums`] if they differ;
 //! - [`elements`]: sets, element by element, or by the new elements of each read;
 //! - [`priorities`]: priority queues, from the first priority to the last;
-//! - [`necessary`]: where none of these decides, conditions that every linearizable history meets.
+//! - [`necessary`]: where none of these decides, conditions that every linearizable history meets;
+//! - [`repeats`]: where some values were written again, the algorithms above for each write that a read may have
+//!   seen.
 //!
 //! **Unknown outcomes**: an operation whose effect no reply shows is left out, and one whose effect is shown
 //! returns at the end of time. Removals from queues and stacks are assigned to the elements that must have
 //! left.
 //!
 //! **Every answer has evidence.** A pass comes with a linearization, a violation with the few replies that
-//! contradict each other. Builds with debug assertions replay the linearization through the model, and check
-//! the replies again with all others forgotten.
+//! contradict each other, which are checked again with all others forgotten. Builds with debug assertions replay
+//! the linearization through the model.
 
 mod appends;
 mod chains;
@@ -35,11 +37,13 @@ mod dead_end;
 mod elements;
 mod lists;
 mod locks;
+mod names;
 mod necessary;
 mod priorities;
 mod queues;
 mod refusals;
 mod registers;
+mod repeats;
 mod stacks;
 mod sums;
 mod version_table;
@@ -86,30 +90,17 @@ pub(crate) fn rule(object: &dyn Object, views: &[View], fault: Fault, room: &mut
     (path, ruling)
 }
 
-/// In builds with debug assertions, panics if a ruling is wrong.
+/// In builds with debug assertions, panics if an order is wrong.
 pub(crate) fn confirm(object: &dyn Object, views: &[View], path: Path, ruling: &Ruling) {
-    if !cfg!(debug_assertions) {
-        return;
-    }
-    match ruling {
-        Ruling::Holds(order) => assert!(witness::holds(object, views, order), "{path} gave a wrong order"),
-        Ruling::Wrong(replies) => {
-            let mut alone: Vec<View> = views.iter().map(|view| view.forgotten()).collect();
-            replies.iter().for_each(|at| alone[*at] = views[*at]);
-            let again = rule_once(object, &alone, Fault::None, &mut Room::default()).1;
-            assert!(matches!(again, Ruling::Wrong(_)), "{path}: {replies:?} are not wrong alone: {again:?}");
-        }
-        Ruling::Unsure => {}
+    if let Ruling::Holds(order) = ruling {
+        debug_assert!(witness::holds(object, views, order), "{path} gave a wrong order");
     }
 }
 
 /// Decides a partition. The replies of a violation contradict each other without any others.
 fn rule_once(object: &dyn Object, views: &[View], fault: Fault, room: &mut Room) -> (Path, Ruling) {
-    let entries = object.entries(views);
-    match decide(&entries, fault, room) {
-        (path, Ruling::Wrong(replies)) => {
-            (path, Ruling::Wrong(alone(object, views, &entries, path, replies, fault)))
-        }
+    match decide(&object.entries(views), fault, room) {
+        (path, Ruling::Wrong(replies)) => (path, Ruling::Wrong(alone(object, views, replies, fault))),
         ruling => ruling,
     }
 }
@@ -118,21 +109,9 @@ fn rule_once(object: &dyn Object, views: &[View], fault: Fault, room: &mut Room)
 /// [`alone`].
 pub(crate) fn decide(entries: &[Entry<'_>], fault: Fault, room: &mut Room) -> (Path, Ruling) {
     let Some(path) = path(entries) else { return (Path::Search, Ruling::Unsure) };
-    (path, follow(path, entries, fault, room))
-}
-
-/// Extends the replies that an algorithm found to a set that is contradictory with all others forgotten.
-pub(crate) fn alone(
-    object: &dyn Object,
-    views: &[View],
-    entries: &[Entry<'_>],
-    path: Path,
-    replies: Vec<usize>,
-    fault: Fault,
-) -> Vec<usize> {
-    match path < Path::Holds {
-        true => with_failed(entries, replies),
-        false => enough(object, views, entries, path, replies, fault),
+    match follow(path, entries, fault, room) {
+        Ruling::Holds(_) if entries.iter().any(|entry| entry.is_coarse) => (path, Ruling::Unsure),
+        ruling => (path, ruling),
     }
 }
 
@@ -158,12 +137,26 @@ fn path(entries: &[Entry<'_>]) -> Option<Path> {
     Some(path)
 }
 
-/// Runs an algorithm. If it does not decide, a necessary condition may still refute the partition.
+/// Runs an algorithm. If it does not decide, a necessary condition may still refute the partition, or it may
+/// decide once the repeated values are renamed.
 fn follow(path: Path, entries: &[Entry<'_>], fault: Fault, room: &mut Room) -> Ruling {
-    let ruling = match path {
+    let ruling = match run(path, entries, fault, room) {
+        Ruling::Unsure => necessary::rule(path, entries, fault, room),
+        ruling => ruling,
+    };
+    let mut renamed = || repeats::rule(entries, &mut |entries| run(path, entries, fault, room));
+    match (ruling, path) {
+        (Ruling::Unsure, Path::Zones | Path::Swaps) => registers::with_failed(entries, renamed(), fault),
+        (Ruling::Unsure, Path::Queue | Path::Stack | Path::Priorities) => renamed(),
+        (ruling, _) => ruling,
+    }
+}
+
+fn run(path: Path, entries: &[Entry<'_>], fault: Fault, room: &mut Room) -> Ruling {
+    match path {
         Path::Search => Ruling::Unsure,
         Path::Zones | Path::Swaps => registers::rule(entries, fault, &mut room.registers),
-        Path::Appends => appends::rule(entries, fault),
+        Path::Appends => appends::rule(entries, fault, room),
         Path::List => lists::rule(entries, fault),
         Path::Versions => versions::rule(entries, fault),
         Path::Queue => queues::rule(entries, fault),
@@ -172,46 +165,42 @@ fn follow(path: Path, entries: &[Entry<'_>], fault: Fault, room: &mut Room) -> R
         Path::Counts => counts::rule(entries, fault),
         Path::Elements => elements::rule(entries, fault),
         Path::Priorities => priorities::rule(entries, fault),
-    };
-    match ruling {
-        Ruling::Unsure => necessary::rule(path, entries, fault, room),
-        ruling => ruling,
     }
 }
 
-/// Returns these replies and those of all failed operations: if such a reply is forgotten, the operation may
-/// have had an effect, and the algorithms do not name the replies that rule this out.
-fn with_failed(entries: &[Entry<'_>], mut replies: Vec<usize>) -> Vec<usize> {
-    replies.extend((0..entries.len()).filter(|at| entries[*at].failed()));
-    replies.sort_unstable();
-    replies.dedup();
-    replies
-}
-
-/// Returns the first of these sets that is contradictory with all other replies forgotten: these replies; all
-/// up to the last of them; all. Forgotten operations may have effects: a release whose reply is forgotten may
-/// end any later hold.
-fn enough(
-    object: &dyn Object,
-    views: &[View],
-    entries: &[Entry<'_>],
-    path: Path,
-    replies: Vec<usize>,
-    fault: Fault,
-) -> Vec<usize> {
-    let forgotten: Vec<View> = views.iter().map(|view| view.forgotten()).collect();
-    let forgotten = object.entries(&forgotten);
-    let is_wrong = |replies: &Vec<usize>| {
-        let mut alone = forgotten.clone();
-        replies.iter().for_each(|at| alone[*at] = entries[*at]);
-        matches!(follow(path, &alone, fault, &mut Room::default()), Ruling::Wrong(_))
-    };
-    let some = [replies.clone(), locks::with_acquires(entries, &replies)];
-    if let Some(some) = some.into_iter().find(is_wrong) {
-        return some;
-    }
+/// Extends the replies that an algorithm found to a set that is contradictory with all others forgotten.
+///
+/// Forgotten operations may have effects: a failed compare-and-set may have written its value, and a release may
+/// end any later hold. The result is the first of these sets that is enough: the replies; with those of the
+/// operations that failed or acquired; all up to the last of them; all.
+pub(crate) fn alone(object: &dyn Object, views: &[View], replies: Vec<usize>, fault: Fault) -> Vec<usize> {
+    let entries = object.entries(views);
     let completed = || (0..entries.len()).filter(|at| entries[*at].completed);
     let until = replies.iter().map(|at| entries[*at].ret).max();
-    let early: Vec<usize> = completed().filter(|at| Some(entries[*at].ret) <= until).collect();
-    if is_wrong(&early) { early } else { completed().collect() }
+    let is_called = |at: &usize| Some(entries[*at].call) <= until;
+    let failed = || completed().filter(|at| entries[*at].failed()).filter(is_called);
+    let sets: [&dyn Fn() -> Vec<usize>; 5] = [
+        &|| replies.clone(),
+        &|| locks::with_acquires(&entries, &replies),
+        &|| failed().chain(replies.iter().copied()).collect(),
+        &|| completed().filter(|at| Some(entries[*at].ret) <= until).collect(),
+        &|| completed().filter(is_called).collect(),
+    ];
+    let mut tried = Vec::new();
+    for set in sets {
+        let mut set = set();
+        set.sort_unstable();
+        set.dedup();
+        if !tried.contains(&set) && are_wrong_alone(object, views, &set, fault) {
+            return set;
+        }
+        tried.push(set);
+    }
+    completed().collect()
+}
+
+fn are_wrong_alone(object: &dyn Object, views: &[View], replies: &[usize], fault: Fault) -> bool {
+    let mut alone: Vec<View> = views.iter().map(|view| view.forgotten()).collect();
+    replies.iter().for_each(|at| alone[*at] = views[*at]);
+    matches!(decide(&object.entries(&alone), fault, &mut Room::default()).1, Ruling::Wrong(_))
 }

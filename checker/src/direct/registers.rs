@@ -92,7 +92,12 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault, room: &mut Room) -> Ruli
     if let Err(ruling) = register.place(fault) {
         return ruling;
     }
-    match chains::order_in(entries, &mut room.chains, fault) {
+    with_failed(entries, chains::order_in(entries, &mut room.chains, fault), fault)
+}
+
+/// Inserts the failed compare-and-sets into a linearization of the other operations.
+pub(super) fn with_failed(entries: &[Entry<'_>], others: Ruling, fault: Fault) -> Ruling {
+    match others {
         Ruling::Holds(order) => refusals::insert(entries, order, None, shows, fault),
         ruling => ruling,
     }

@@ -15,6 +15,7 @@ type Encode = fn(TypeId, &mut Fields, &dyn Any, Option<&dyn Any>);
 static ENCODERS: &[Encode] = &[
     encode::<models::append_list::AppendList>,
     encode::<models::bank::Bank>,
+    encode::<models::bounded_queue::BoundedQueue>,
     encode::<models::cas_register::CasRegister>,
     encode::<models::counter::Counter>,
     encode::<models::kv::Kv>,

@@ -4,6 +4,7 @@
 
 use super::Text;
 use crate::model::{LineFormat, Model, Next, Phrase, Seen};
+use crate::role::Role;
 use crate::sort::CollectByInsert;
 use std::collections::BTreeMap;
 
@@ -183,6 +184,18 @@ impl Model for Bank {
         certain.iter().for_each(|(input, _)| change(&mut missing, input, -1));
         let perhaps: Vec<&Input> = perhaps.into_iter().map(|(input, _)| input).collect();
         is_sum(&mut missing, &perhaps, &mut { STEPS })
+    }
+
+    /// The total is a counter of the deposits.
+    fn coarse_role<'a>(&self, input: &'a Input, output: Option<&'a Output>) -> Role<'a> {
+        match (input, output) {
+            (Input::Deposit { amount, .. }, _) => i64::try_from(*amount).map_or(Role::Other, Role::Increment),
+            (Input::Read, Some(Output::Balances(seen))) => {
+                let total: i128 = seen.values().map(|balance| i128::from(*balance)).sum();
+                i64::try_from(total - self.0.values().sum::<i128>()).map_or(Role::Other, Role::Count)
+            }
+            _ => Role::Look,
+        }
     }
 
     fn describe(&self, input: &Input, output: Option<&Output>) -> Phrase {

@@ -3,6 +3,7 @@
 
 pub mod append_list;
 pub mod bank;
+pub mod bounded_queue;
 pub mod cas_register;
 mod container;
 pub mod counter;

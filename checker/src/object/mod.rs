@@ -41,6 +41,8 @@ pub(crate) struct Entry<'a> {
     pub(crate) ret: u64,
     /// Whether there was a reply.
     pub(crate) completed: bool,
+    /// Whether the role is only a [part of the effect](crate::Model::coarse_role).
+    pub(crate) is_coarse: bool,
 }
 
 impl Entry<'_> {
@@ -74,7 +76,8 @@ pub(crate) trait Object {
     }
     /// Adds these operations, with their replies, to `entries`.
     fn add_entries<'e>(&'e self, members: &[u32], entries: &mut Vec<Entry<'e>>);
-    /// Returns the entries of these operations.
+    /// Returns the entries of these operations. Those that were called after the last reply can explain nothing,
+    /// and have no effect.
     fn entries(&self, views: &[View]) -> Vec<Entry<'_>>;
     fn role(&self, view: &View) -> Role<'_>;
     fn read_only(&self, view: &View) -> bool;

@@ -32,11 +32,17 @@ impl<'a, M: Model> Modelled<'a, M> {
     }
 
     fn entry(&self, view: &View) -> Entry<'_> {
+        let (input, output) = self.seen(view);
+        let (role, is_coarse) = match self.model.role(input, output) {
+            Role::Other => (self.model.coarse_role(input, output), true),
+            role => (role, false),
+        };
         Entry {
-            role: self.role(view),
+            role,
             call: view.call,
             ret: view.ret.unwrap_or(u64::MAX),
             completed: view.ret.is_some(),
+            is_coarse,
         }
     }
 }
@@ -83,20 +89,16 @@ impl<M: Model> Object for Modelled<'_, M> {
     }
 
     fn add_entries<'e>(&'e self, members: &[u32], entries: &mut Vec<Entry<'e>>) {
-        entries.extend(members.iter().map(|at| {
-            let operation = &self.history[*at as usize];
-            let ret = operation.returned_at();
-            Entry {
-                role: self.model.role(&operation.input, operation.output()),
-                call: operation.call,
-                ret: ret.unwrap_or(u64::MAX),
-                completed: ret.is_some(),
-            }
-        }));
+        entries.extend(members.iter().map(|at| self.entry(&self.view(*at as usize))));
     }
 
     fn entries(&self, views: &[View]) -> Vec<Entry<'_>> {
-        views.iter().map(|view| self.entry(view)).collect()
+        let end = views.iter().filter_map(|view| view.ret).max();
+        let entry = |view: &View| match Some(view.call) <= end {
+            true => self.entry(view),
+            false => Entry { role: Role::Look, ..self.entry(view) },
+        };
+        views.iter().map(entry).collect()
     }
 
     fn role(&self, view: &View) -> Role<'_> {

@@ -4,7 +4,7 @@ use std::hash::{Hash, Hasher};
 
 /// A set of numbers below `64 * N`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Bits<const N: usize>([u64; N]);
+pub(super) struct Bits<const N: usize>(pub(super) [u64; N]);
 
 impl<const N: usize> Bits<N> {
     pub(super) const EMPTY: Self = Self([0; N]);

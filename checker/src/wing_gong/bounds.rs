@@ -75,7 +75,10 @@ impl<const N: usize, U: Used> DepthFirst<'_, N, U> {
                     Role::Read(text) => text.unwrap_or_default(),
                     _ => "",
                 };
-                let is_lost = outgrown && !self.written_texts.prefixes(text).any(|id| self.is_left(id, at));
+                let restores = |id: u32| {
+                    Some(self.window.operations[id as usize].call) <= operation.ret && self.is_left(id, at)
+                };
+                let is_lost = outgrown && !self.written_texts.prefixes(text).any(restores);
                 if !is_lost && self.is_reachable(bound, at) {
                     return false;
                 }

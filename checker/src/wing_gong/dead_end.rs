@@ -17,7 +17,7 @@ pub(crate) struct DeadEnd {
     pub(crate) state: String,
     /// A time by which the history is wrong, whatever comes later.
     pub(crate) end: u64,
-    /// Whether a pruning ended the search earlier, so that there may be a deeper dead end.
+    /// Whether a pruning or a budget ended the search earlier, so that there may be a deeper dead end.
     pub(crate) foreseen: bool,
 }
 

@@ -6,6 +6,7 @@ use super::dead_end::Deepest;
 use super::live_values::LiveValues;
 use super::memo::{Memo, Place};
 use super::states::{States, Successors};
+use super::sweep::Sweep;
 use super::used::Used;
 use super::window::Window;
 use super::{DeadEnd, Search, Status};
@@ -21,7 +22,7 @@ const COMPARISONS: u64 = 64;
 
 /// Returns the weight of a configuration of `N` words in budgets: 1 for a single word, 5 where more than 64
 /// operations are in flight. Time and memory for a configuration grow about as much.
-const fn weight<const N: usize>() -> u64 {
+pub(super) const fn weight<const N: usize>() -> u64 {
     1 + N as u64 / 4
 }
 
@@ -62,7 +63,12 @@ pub(super) struct DepthFirst<'a, const N: usize, U = Bits<N>> {
     started: bool,
     /// Whether another process computes the steps of the model.
     pub(super) is_external: bool,
-    explored: u64,
+    pub(super) explored: u64,
+    /// The search that takes turns with this one; `None` if it is of no use, or while it has its turn.
+    pub(super) sweep: Option<Box<Sweep<N, U>>>,
+    pub(super) is_sweeping: bool,
+    /// The lowest base that was not entered yet.
+    frontier: u32,
     /// The number of configurations that were pruned.
     pruned: u64,
     /// See [`Search::lookahead`].
@@ -87,8 +93,13 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
         fault: Fault,
     ) -> Self {
         let optional = window.operations.len() > window.completed;
+        let states = States::new(object, &window.operations);
+        let is_finite = values.is_some() || !states.spoilers.is_empty();
         Self {
-            states: States::new(object, &window.operations),
+            sweep: (optional && is_finite).then(|| Box::new(Sweep::new(fault))),
+            frontier: 0,
+            is_sweeping: false,
+            states,
             memo: Memo::new(optional, fault),
             listed: window.entries(),
             stack: Vec::new(),
@@ -121,7 +132,7 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
                 return;
             }
             at.place.ahead.remove(slot);
-            if self.window.cuts_after(at.place.base) && at.used.is_empty() {
+            if self.window.cuts_after(at.place.base) && at.used.is_empty() && !self.is_sweeping {
                 self.stack.clear();
                 self.memo.clear();
                 // `LiveValues` refers to states by number.
@@ -135,7 +146,7 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
     }
 
     /// Places all reads that can be placed; see "greedy reads" in the documentation of the module above.
-    fn place_reads(&mut self, at: &mut Configuration<N, U>) {
+    pub(super) fn place_reads(&mut self, at: &mut Configuration<N, U>) {
         loop {
             self.advance(at);
             let base = at.place.base;
@@ -202,6 +213,10 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
         if !new {
             return Entered::Pruned;
         }
+        if let Some(sweep) = self.sweep.as_mut().filter(|_| at.place.base >= self.frontier) {
+            self.frontier = at.place.base + 1;
+            sweep.postpone(self.explored, self.window.completed);
+        }
         self.stack.push(Frame { at, mark, next: 0, branch: 0 });
         Entered::Pushed
     }
@@ -214,12 +229,21 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
     /// Returns the next configuration to enter from the top of the stack, and the operation that leads there.
     fn next_child(&mut self) -> Option<(u32, Configuration<N, U>)> {
         while let Some((from, id, child)) = self.next_step() {
-            if !self.loses_value(from, id, &child) && !self.spoils_in_vain(id, &child) {
+            let is_in_vain = self.writes_in_vain(id, &child) || self.spoils_in_vain(id, &child);
+            if !is_in_vain && !self.loses_value(from, id, &child) {
                 return Some((id, child));
             }
             self.count_pruned();
         }
         None
+    }
+
+    /// Returns all configurations that follow one, each with the operation that leads there.
+    pub(super) fn children(&mut self, at: Configuration<N, U>) -> Vec<(u32, Configuration<N, U>)> {
+        self.stack.push(Frame { at, mark: 0, next: 0, branch: 0 });
+        let children = std::iter::from_fn(|| self.next_child()).collect();
+        self.stack.pop();
+        children
     }
 
     /// Returns the next legal operation from the top of the stack: the state before it, its id and the new
@@ -322,6 +346,12 @@ impl<const N: usize, U: Used> Search for DepthFirst<'_, N, U> {
             if self.remembered() >= memo {
                 return Status::MemoFull;
             }
+            if self.sweep.as_ref().is_some_and(|sweep| sweep.is_due(self.explored)) {
+                match self.sweep_on() {
+                    Status::Paused => continue,
+                    status => return status,
+                }
+            }
             let Some((id, child)) = self.next_child() else {
                 self.backtrack();
                 continue;
@@ -338,6 +368,9 @@ impl<const N: usize, U: Used> Search for DepthFirst<'_, N, U> {
     }
 
     fn forget(&mut self) -> bool {
+        if self.sweep.take_if(|sweep| sweep.entries() > self.memo.len()).is_some() {
+            return true;
+        }
         let Some((first, top)) = self.memo.first_base().zip(self.stack.last()) else { return false };
         let before = self.remembered() - self.listed;
         self.memo.forget_before(first.midpoint(top.at.place.base + 1));
@@ -353,7 +386,8 @@ impl<const N: usize, U: Used> Search for DepthFirst<'_, N, U> {
     }
 
     fn remembered(&self) -> usize {
-        self.memo.len() * weight::<N>() as usize + self.states.entries() + self.listed
+        let swept = self.sweep.as_ref().map_or(0, |sweep| sweep.entries());
+        swept + self.memo.len() * weight::<N>() as usize + self.states.entries() + self.listed
     }
 
     fn witness(&self) -> Vec<usize> {

@@ -6,6 +6,11 @@
 //! value which no unplaced operation writes leads to a configuration without a completion, which is not
 //! entered. Only the value that is overwritten must be checked, since no operation changes what is known of
 //! the others.
+//!
+//! **An operation of unknown outcome is placed only if its value is wanted**: by an operation in flight, perhaps
+//! after compare-and-sets of unknown outcome, or because a failed compare-and-set waits for any other value. In a
+//! shortest completion that holds for all of them. Otherwise a write follows, or a compare-and-set that was legal
+//! before, and they can be left out.
 
 use super::depth_first::{Configuration, DepthFirst};
 use super::used::Used;
@@ -16,11 +21,17 @@ use crate::role::Role;
 use rustc_hash::FxHashMap;
 
 const NONE: u32 = u32::MAX;
+/// The number of compare-and-sets of unknown outcome that are followed before a value counts as wanted.
+const FOLLOWED: u32 = 16;
 
 /// The values that operations need and write.
 pub(super) struct LiveValues {
     /// By operation, the value that it writes.
     written: Vec<u32>,
+    /// By operation, the value that it needs.
+    needed: Vec<u32>,
+    /// By value, the optional operations that need it, by call.
+    swapped_by: Grouped<u32>,
     /// By value, the completed operations that need it, by return.
     needed_by: Grouped<u32>,
     /// By value, the operations that write it: the completed ones by return, then the optional ones.
@@ -57,7 +68,10 @@ impl LiveValues {
         let needed_by = Grouped::new(numbers.len(), needs);
         let written_by = Grouped::new(numbers.len(), writes);
         let written = uses.iter().map(|(_, writes)| *writes).collect();
-        Some(Self { written, needed_by, written_by, of_state: vec![0] })
+        let needed: Vec<u32> = uses.iter().map(|(needs, _)| *needs).collect();
+        let optional = (0..).zip(operations).filter(|(_, view)| view.ret.is_none());
+        let swapped_by = Grouped::new(numbers.len(), optional.map(|(id, _)| (needed[id as usize], id)));
+        Some(Self { written, needed, swapped_by, needed_by, written_by, of_state: vec![0] })
     }
 
     /// Records the value of the state to which an operation leads.
@@ -70,6 +84,34 @@ impl LiveValues {
 }
 
 impl<const N: usize, U: Used> DepthFirst<'_, N, U> {
+    /// Returns whether the operation `id`, placed last in `to`, is optional and writes a value that is not wanted.
+    pub(super) fn writes_in_vain(&self, id: u32, to: &Configuration<N, U>) -> bool {
+        let Some(values) = self.values.as_ref().filter(|_| id as usize >= self.window.completed) else {
+            return false;
+        };
+        // The reads that are legal were placed before.
+        let is_waiting = |read: &u32| {
+            values.needed[*read as usize] == NONE && !to.place.ahead.has(self.window.slot(*read))
+        };
+        !self.window.reads(to.place.base).iter().any(is_waiting)
+            && !self.is_wanted(values, values.written[id as usize], to, &mut { FOLLOWED })
+    }
+
+    fn is_wanted(&self, values: &LiveValues, value: u32, at: &Configuration<N, U>, left: &mut u32) -> bool {
+        let (window, base) = (&self.window, at.place.base);
+        let wants = |id: &u32| values.needed[*id as usize] == value && !at.place.ahead.has(window.slot(*id));
+        if value == NONE || window.reads(base).iter().chain(window.writes(base)).any(wants) {
+            return true;
+        }
+        let swaps = values.swapped_by.get(value as usize).iter().map(|id| *id as usize - window.completed);
+        swaps.take_while(|swap| *swap < window.optional(base)).filter(|swap| !at.used.has(*swap)).any(
+            |swap| {
+                *left = left.saturating_sub(1);
+                *left == 0 || self.is_wanted(values, values.written[window.completed + swap], at, left)
+            },
+        )
+    }
+
     /// Returns whether the operation `id`, placed last in `to`, overwrites a live value of `state`
     /// irrecoverably.
     pub(super) fn loses_value(&mut self, state: u32, id: u32, to: &Configuration<N, U>) -> bool {

@@ -25,6 +25,8 @@
 //! - **Bounds.** A configuration from which a future reply is impossible is not entered (`bounds`).
 //! - **Optimism.** Operations of unknown outcome that probably had no effect are left out at first
 //!   (`optimistic`).
+//! - **Sweep.** If the search is stuck among operations of unknown outcome, it takes turns with a breadth-first
+//!   search that does not try their subsets (`sweep`).
 //! - Where all paths through the history pass the same configuration, the search drops everything before it
 //!   (`Window::cuts_after`).
 //!
@@ -40,6 +42,7 @@ mod memo;
 mod optimistic;
 mod prefetch;
 mod states;
+mod sweep;
 mod symmetry;
 mod texts;
 mod used;
@@ -173,7 +176,12 @@ fn depth_first<'a>(
 
 /// Returns for each view whether it is of unknown outcome and may be needed to explain the others.
 pub(crate) fn needed(object: &dyn Object, views: &[View]) -> Vec<bool> {
-    let changes = |view: &View| view.ret.is_none() && !object.never_writes(view);
+    needed_until(object, views, views.iter().filter_map(|view| view.ret).max())
+}
+
+/// Does the same for the operations that were called by `end`; the others are not needed.
+pub(crate) fn needed_until(object: &dyn Object, views: &[View], end: Option<u64>) -> Vec<bool> {
+    let changes = |view: &View| view.ret.is_none() && Some(view.call) <= end && !object.never_writes(view);
     let mut needed: Vec<bool> = views.iter().map(changes).collect();
     let unknown: Vec<View> =
         views.iter().zip(&needed).filter(|(_, needed)| **needed).map(|(view, _)| *view).collect();

@@ -45,7 +45,9 @@ const QUESTION: u32 = 1 << 31;
 impl<'a> States<'a> {
     pub(super) fn new(object: &'a dyn Object, views: &[View]) -> Self {
         let operations = views.len();
-        let slots = (operations * 8).next_power_of_two().clamp(64, 1 << 16);
+        // Only transitions within the window recur. Computing one again is cheap, unless another process does it.
+        let most = if object.external_steps().is_some() { 1 << 16 } else { 1 << 13 };
+        let slots = (operations * 8).next_power_of_two().clamp(64, most);
         let texts = Texts::of(object, views);
         let spoilers = texts.as_ref().map_or_else(Vec::new, |texts| texts.spoilers(views));
         let states = texts.map_or_else(|| object.states(), |texts| Box::new(texts));

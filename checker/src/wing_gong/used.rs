@@ -13,6 +13,8 @@ pub(super) trait Used: Clone {
     fn insert(&mut self, number: usize);
     fn is_empty(&self) -> bool;
     fn is_subset(&self, of: &Self) -> bool;
+    fn len(&self) -> u32;
+    fn intersection(&self, other: &Self) -> Self;
 }
 
 impl<const N: usize> Used for Bits<N> {
@@ -36,6 +38,14 @@ impl<const N: usize> Used for Bits<N> {
 
     fn is_subset(&self, of: &Self) -> bool {
         Bits::is_subset(self, of)
+    }
+
+    fn len(&self) -> u32 {
+        self.0.iter().map(|word| word.count_ones()).sum()
+    }
+
+    fn intersection(&self, other: &Self) -> Self {
+        Self(std::array::from_fn(|at| self.0[at] & other.0[at]))
     }
 }
 
@@ -77,6 +87,17 @@ impl Used for Unbounded {
                 .iter()
                 .zip(of.0.iter())
                 .all(|(own, other)| Rc::ptr_eq(own, other) || own.is_subset(other))
+    }
+
+    fn len(&self) -> u32 {
+        self.0.iter().map(|chunk| chunk.len()).sum()
+    }
+
+    fn intersection(&self, other: &Self) -> Self {
+        let chunks = self.0.iter().zip(other.0.iter()).map(|(own, other)| Rc::new(own.intersection(other)));
+        let mut chunks = Vec::from_iter(chunks);
+        while chunks.pop_if(|chunk| chunk.is_empty()).is_some() {}
+        Self(Rc::new(chunks))
     }
 }
 

@@ -149,6 +149,39 @@ fn noticed_after<C: Case>(fault: Fault, most: usize) -> Option<usize> {
 }
 
 #[test]
+fn the_breadth_first_search_agrees() {
+    assert_eq!(noticed_after::<Maps>(Fault::SweepsAtOnce, 3000), None);
+    assert_eq!(noticed_after::<CasRegisters>(Fault::SweepsAtOnce, 3000), None);
+}
+
+/// Either write of unknown outcome lets the compare-and-set fail, but one that is read later must be left. So a
+/// search that keeps one set of them for each place is not exact.
+#[test]
+fn the_breadth_first_search_keeps_more_sets_if_it_must() {
+    use stormglass_checker::models::cas_register::CasRegister;
+    let believed = [(&["1"][..], true), (&["2"], true), (&["1", "2"], false)].map(|(read, expected)| {
+        let mut lines = r#"{"client":0,"op":"put","value":1,"call":0}
+            {"client":1,"op":"put","value":2,"call":0}
+            {"client":2,"op":"cas","from":null,"value":3,"ok":false,"call":1,"return":2}
+            {"client":2,"op":"put","value":4,"call":3,"return":4}
+            {"client":3,"op":"put","value":1,"call":10,"return":11}
+            {"client":3,"op":"put","value":2,"call":12,"return":13}"#
+            .to_owned();
+        for (value, at) in read.iter().zip(5..) {
+            lines += &format!(
+                "\n{{\"client\":2,\"op\":\"get\",\"output\":{value},\"call\":{at},\"return\":{at}}}"
+            );
+        }
+        let history =
+            stormglass_checker::format::jsonl::read::<CasRegister>("sets", lines.as_bytes()).unwrap();
+        let found = |fault| decide(&CasRegister, &history, Budget::default(), fault);
+        assert_eq!(found(Fault::SweepsAtOnce), Some(expected), "{read:?}");
+        found(Fault::SweepBelieved) == Some(expected)
+    });
+    assert!(believed.contains(&false), "the planted fault went unnoticed");
+}
+
+#[test]
 fn every_planted_fault_is_noticed() {
     const MOST: usize = 3000;
     for fault in [

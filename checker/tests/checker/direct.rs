@@ -142,10 +142,10 @@ fn get(value: &str, call: u64, ret: u64) -> Operation<Input, Output> {
 fn the_result_names_the_algorithms() {
     let put =
         |key: &str, value: &str, at| Operation::completed(0, Input::put(key, value), at, Output::Done, at);
-    // Every value of "x" is new; a value of "y" that was read was put twice.
-    let mut history = vec![put("x", "1", 0), put("y", "1", 1), put("y", "1", 2)];
-    let read_y = Operation::completed(0, Input::get("y"), 3, Output::value(Some("1")), 4);
-    history.extend([get("1", 3, 4), read_y]);
+    // Only a put that no read shows explains why the compare-and-set of "y" has failed.
+    let mut history = vec![put("x", "1", 0), Operation::pending(1, Input::put("y", "1"), 1)];
+    let failed = Operation::completed(0, Input::cas("y", None, "2"), 3, Output::Swapped(false), 4);
+    history.extend([get("1", 3, 4), failed]);
     let found = check_detailed(&Kv::default(), &history, Budget::default());
     assert_eq!(found.decided_by.into_iter().collect::<Vec<_>>(), [(Path::Search, 1), (Path::Zones, 1)]);
     let searched = check_by(&Kv::default(), &history, Budget::default(), Paths::SearchOnly);

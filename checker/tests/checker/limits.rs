@@ -229,7 +229,7 @@ fn the_result_does_not_depend_on_the_number_of_threads() {
         let mut history = Vec::new();
         for round in 0..6 {
             for client in 0..width {
-                let value = format!("{}", (round + client) % 7);
+                let value = format!("{}", (round + client) % 3);
                 let taken = (late != Some(round) || client > 0).then(|| value.as_str().into());
                 let (call, ret) = (100 * round, 100 * round + 40);
                 let enqueue = queue::Input::Enqueue { key: name.into(), value: value.as_str().into() };
@@ -249,7 +249,7 @@ fn the_result_does_not_depend_on_the_number_of_threads() {
             .flat_map(|(name, width, late)| key(name, width, late.filter(|_| has_violation)))
             .collect();
         for budget in [
-            Budget { states: 300, ..Budget::default() },
+            Budget { states: 30, ..Budget::default() },
             Budget { states: 3_000, ..Budget::default() },
             Budget { memo: 200, ..Budget::default() },
             Budget { memo: 3_000, ..Budget::default() },

@@ -121,3 +121,33 @@ fn a_lost_element_of_a_set_with_removals_is_named() {
     history[4] = read(&["b", "c"], 40);
     assert_eq!(refuted(&Set, &history).operations, [4]);
 }
+
+#[test]
+fn a_total_that_no_deposits_give_is_named() {
+    use stormglass_checker::models::bank::{Bank, Input, Output};
+    let transfer = |at: u64| Input::Transfer { from: "a".into(), to: "b".into(), amount: 1 + at % 7 };
+    let mut history: Vec<_> = (0..100).map(|at| Operation::pending(at, transfer(at), at)).collect();
+    let seen = Output::Balances([("a".into(), 900), ("b".into(), 101)].into());
+    history.push(Operation::completed(100, Input::Read, 200, seen, 201));
+    let bank = Bank::new([("a".into(), 1000)]);
+    assert_eq!(refuted(&bank, &history).operations, [100]);
+    // A deposit of unknown outcome explains the total.
+    history.push(Operation::pending(101, Input::Deposit { to: "b".into(), amount: 1 }, 150));
+    assert!(check(&bank, &history, NOTHING).counterexample().is_none());
+}
+
+#[test]
+fn a_queue_refuses_an_element_exactly_if_it_is_full() {
+    use stormglass_checker::models::bounded_queue::BoundedQueue;
+    let lines = r#"{"client":0,"op":"enqueue","value":1,"call":0,"return":1}
+        {"client":1,"op":"enqueue","value":2,"call":2}
+        {"client":0,"op":"enqueue","value":3,"ok":false,"call":4,"return":5}
+        {"client":0,"op":"dequeue","output":1,"call":6,"return":7}
+        {"client":0,"op":"enqueue","value":4,"call":8,"return":9}"#;
+    let history = stormglass_checker::format::jsonl::read::<BoundedQueue>("queue", lines.as_bytes()).unwrap();
+    let culprit = |capacity| {
+        check(&BoundedQueue { capacity }, &history, Budget::default()).counterexample().map(|it| it.culprit)
+    };
+    assert_eq!([0, 1, 2, 3].map(culprit), [Some(0), None, None, Some(2)]);
+    assert_eq!(refuted(&BoundedQueue { capacity: 1 }, &history[1..]).operations, [2]);
+}

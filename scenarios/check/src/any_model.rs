@@ -8,9 +8,9 @@ use std::fmt;
 
 use stormglass_checker::format::fields::{Decoder, Expected, Fields, Lines};
 use stormglass_checker::models::{
-    append_list::AppendList, bank::Bank, cas_register::CasRegister, counter::Counter, kv::Kv, lock::Lock,
-    priority_queue::PriorityQueue, queue::Queue, register::Register, set::Set, stack::Stack,
-    versioned_kv::VersionedKv,
+    append_list::AppendList, bank::Bank, bounded_queue::BoundedQueue, cas_register::CasRegister,
+    counter::Counter, kv::Kv, lock::Lock, priority_queue::PriorityQueue, queue::Queue, register::Register,
+    set::Set, stack::Stack, versioned_kv::VersionedKv,
 };
 use stormglass_checker::{Model, Next, Phrase, Role, Seen};
 
@@ -127,12 +127,12 @@ macro_rules! any_model {
     };
 }
 
-any_model!(Register CasRegister Kv VersionedKv AppendList Set Counter Queue Stack PriorityQueue Lock Bank Program);
+any_model!(Register CasRegister Kv VersionedKv AppendList Set Counter Queue BoundedQueue Stack PriorityQueue Lock Bank Program);
 
 impl AnyModel {
     /// Creates the selected data type's model, or returns `None` if transactions are selected. The
     /// caller still has to set a bank's initial balances.
-    pub(super) fn of(name: ModelName, missing_is_empty: bool) -> Option<AnyModel> {
+    pub(super) fn of(name: ModelName, missing_is_empty: bool, capacity: Option<usize>) -> Option<AnyModel> {
         Some(match name {
             ModelName::Kv => AnyModel::Kv(if missing_is_empty { Kv::lab() } else { Kv::default() }),
             ModelName::Register => AnyModel::Register(Register),
@@ -141,7 +141,8 @@ impl AnyModel {
             ModelName::AppendList => AnyModel::AppendList(AppendList),
             ModelName::Set => AnyModel::Set(Set),
             ModelName::Counter => AnyModel::Counter(Counter),
-            ModelName::Queue => AnyModel::Queue(Queue),
+            ModelName::Queue => capacity
+                .map_or(AnyModel::Queue(Queue), |capacity| AnyModel::BoundedQueue(BoundedQueue { capacity })),
             ModelName::Stack => AnyModel::Stack(Stack),
             ModelName::PriorityQueue => AnyModel::PriorityQueue(PriorityQueue),
             ModelName::Lock => AnyModel::Lock(Lock),
@@ -218,6 +219,10 @@ impl Model for AnyModel {
 
     fn role<'a>(&self, input: &'a Input, output: Option<&'a Output>) -> Role<'a> {
         with!(self, it => it.role(it.input(input), it.reply(output)))
+    }
+
+    fn coarse_role<'a>(&self, input: &'a Input, output: Option<&'a Output>) -> Role<'a> {
+        with!(self, it => it.coarse_role(it.input(input), it.reply(output)))
     }
 
     fn external_steps(&self) -> Option<u64> {

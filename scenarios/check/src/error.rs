@@ -33,6 +33,7 @@ pub enum SpecError {
     InitialAtWeakLevel,
     InitialWithWorkload(Workload),
     MissingIsEmptyWithoutKv,
+    CapacityWithoutQueue,
     ScansOfOtherCheck,
     TotalWithoutBank,
     TotalWithInitial,
@@ -91,6 +92,7 @@ impl SpecError {
                 )
             }
             Self::MissingIsEmptyWithoutKv => format!("{dash}missing-is-empty goes with {dash}model kv only"),
+            Self::CapacityWithoutQueue => format!("{dash}capacity goes with {dash}model queue only"),
             Self::ScansOfOtherCheck => format!(
                 "{dash}scans needs {dash}model kv at the level linearizable, without {dash}initial or {dash}missing-is-empty"
             ),

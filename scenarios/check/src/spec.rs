@@ -35,6 +35,9 @@ pub struct CheckSpec {
     /// Treat a missing key and an empty value as the same, as the labs of MIT 6.5840 do (model kv)
     #[arg(long, help_heading = RULES, hide_short_help = true)]
     pub(super) missing_is_empty: bool,
+    /// The most elements of a queue. A full queue refuses an enqueue, with "ok":false (model queue)
+    #[arg(long, value_name = "N", help_heading = RULES, hide_short_help = true)]
+    pub(super) capacity: Option<usize>,
     /// State before the first operation: a value for every key, key=value,…, @FILE with JSON, or first-read
     /// for what the first read of each key returned. The default is missing, empty, zero or free
     #[arg(long, value_name = "STATE", value_parser = Initial::parse, help_heading = RULES)]
@@ -138,6 +141,7 @@ impl CheckSpec {
             level: None,
             format: Written::Jsonl,
             missing_is_empty: false,
+            capacity: None,
             initial: None,
             failed_cas: FailedCas::NotExecuted,
             pairs_are_values: false,
@@ -164,6 +168,7 @@ impl CheckSpec {
         let RuleFlags { allow, forbid, scans, total } = self.rules.clone();
         let options = [
             self.missing_is_empty.then(|| "--missing-is-empty".to_owned()),
+            self.capacity.map(|capacity| format!("--capacity={capacity}")),
             self.loose_types.then(|| "--loose-types".to_owned()),
             self.initial.as_ref().map(|initial| format!("--initial={}", initial.to_argument())),
             total.map(|total| format!("--total={total}")),
@@ -195,6 +200,7 @@ impl CheckSpec {
         self.missing_is_empty |= stored.missing_is_empty;
         self.loose_types |= stored.loose_types;
         self.ignore_fields.extend(stored.ignore_fields);
+        self.capacity = self.capacity.or(stored.capacity);
         self.budget = self.budget.or(stored.budget);
         self.memory = self.memory.or(stored.memory);
         self.level = self.level.or(stored.level);
@@ -228,6 +234,8 @@ impl CheckSpec {
             Err(SpecError::LevelOfOtherModel { level, model: self.model })
         } else if self.missing_is_empty && self.model != ModelName::Kv {
             Err(SpecError::MissingIsEmptyWithoutKv)
+        } else if self.capacity.is_some() && self.model != ModelName::Queue {
+            Err(SpecError::CapacityWithoutQueue)
         } else if !self.rules.scans.is_empty()
             && (self.model != ModelName::Kv
                 || level != Level::Linearizable
@@ -248,7 +256,7 @@ impl CheckSpec {
     /// own checker or a model program. The caller still has to set a bank's initial balances.
     pub(super) fn object_model(&self) -> Option<AnyModel> {
         let is_built_in = self.own_workload().is_none() && !self.has_program();
-        AnyModel::of(self.model, self.missing_is_empty).filter(|_| is_built_in)
+        AnyModel::of(self.model, self.missing_is_empty, self.capacity).filter(|_| is_built_in)
     }
 
     /// Reads a history and checks it.

@@ -61,7 +61,7 @@ impl CheckSpec {
         // Another type of input would compile the readers once more.
         let input = || -> Box<dyn std::io::BufRead + '_> { Box::new(&sample[..]) };
         let mut options = self.options();
-        let fits = |name: &ModelName| match (name.keys(), AnyModel::of(*name, false)) {
+        let fits = |name: &ModelName| match (name.keys(), AnyModel::of(*name, false, None)) {
             (Some(keys), _) => self
                 .options()
                 .read_transactions("", keys, input())

@@ -21,7 +21,7 @@ pub struct CheckTable<'a> {
 
 impl<'a> CheckTable<'a> {
     /// The options that say what is checked. The others are about files and their formats.
-    pub const KEYS: [&'static str; 15] = [
+    pub const KEYS: [&'static str; 16] = [
         "model",
         "workload",
         "level",
@@ -32,6 +32,7 @@ impl<'a> CheckTable<'a> {
         "scans",
         "total",
         "missing-is-empty",
+        "capacity",
         "loose-types",
         "ignore-fields",
         "model-timeout",
@@ -78,6 +79,7 @@ impl<'a> CheckTable<'a> {
             "scans" => spec.rules.scans = items.map(variant).collect::<Result<_, _>>()?,
             "total" => spec.rules.total = Some(parsed(value, "a whole number")?),
             "missing-is-empty" => spec.missing_is_empty = parsed(value, "true or false")?,
+            "capacity" => spec.capacity = Some(parsed(value, "a number of elements")?),
             "loose-types" => spec.loose_types = parsed(value, "true or false")?,
             "ignore-fields" => spec.ignore_fields = items.map(str::to_owned).collect(),
             "model-timeout" => spec.model_timeout = duration(value)?,

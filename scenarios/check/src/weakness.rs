@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use stormglass_checker::models::{append_list, bank, cas_register, counter, kv, queue, register, set};
+use stormglass_checker::models::{
+    append_list, bank, bounded_queue, cas_register, counter, kv, queue, register, set,
+};
 use stormglass_checker::{Model, Operation};
 
 use super::any_model::{AnyModel, Input, Output};
@@ -97,6 +99,7 @@ fn is_bare(output: &Output) -> bool {
             | Output::Counter(counter::Output::Done)
             | Output::Bank(bank::Output::Done)
             | Output::Queue(queue::Output::Done)
+            | Output::BoundedQueue(bounded_queue::Output::Served(queue::Output::Done))
             | Output::Stack(queue::Output::Done)
             | Output::PriorityQueue(queue::Output::Done)
     )

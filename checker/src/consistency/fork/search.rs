@@ -4,7 +4,7 @@ use super::super::ALLOCATION;
 use super::ForkFault;
 use crate::object::{Object, States, View, following};
 use crate::verdict::{Budget, Why};
-use crate::wing_gong::needed;
+use crate::wing_gong::needed_until;
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
@@ -94,7 +94,7 @@ impl<'a> Search<'a> {
         let mut keys = vec![0; views.len()];
         let mut is_open: Vec<bool> = views.iter().map(|view| view.has_reply).collect();
         for (key, of) in numbers.into_values().enumerate() {
-            for (view, needed) in of.iter().zip(needed(object, &of)) {
+            for (view, needed) in of.iter().zip(needed_until(object, &of, Some(u64::MAX))) {
                 keys[view.index] = key;
                 is_open[view.index] |= needed && fault != ForkFault::UnknownTakenAsFailed;
             }

@@ -16,7 +16,7 @@ fn needed(views: &[View], keys: &[usize], object: &dyn Object) -> Vec<bool> {
     views.iter().zip(keys).for_each(|(view, key)| partitions.entry(*key).or_default().push(*view));
     let mut needed = vec![false; views.len()];
     for of in partitions.values() {
-        let answers = wing_gong::needed(object, of);
+        let answers = wing_gong::needed_until(object, of, Some(u64::MAX));
         of.iter().zip(answers).for_each(|(view, answer)| needed[view.index] = answer);
     }
     needed

@@ -6,12 +6,14 @@
 //! many operations at once; then it may give up.
 //!
 //! **If the whole set is read**, its elements depend on each other. Without removals, each read has all
-//! elements of an earlier one: see [`growing`]. With removals, the search must decide the whole set.
+//! elements of an earlier one: see [`growing`]. With removals, [`lazy`] finds most linearizations, and
+//! the search must decide the rest.
 //!
 //! An add of unknown outcome is left out unless a reply shows its element in the set, and a removal unless a
 //! reply shows its element missing.
 
 mod growing;
+mod lazy;
 mod member;
 
 use super::{Entry, Role, Ruling};
@@ -26,12 +28,12 @@ pub(super) fn rule(entries: &[Entry<'_>], fault: Fault) -> Ruling {
     let is_removal = |entry: &Entry<'_>| matches!(entry.role, Role::Remove(_));
     if entries.iter().any(|entry| matches!(entry.role, Role::Members(_))) {
         if entries.iter().any(|entry| is_removal(entry) && entry.completed) {
-            return Ruling::Unsure;
+            return lazy::rule(entries);
         }
         let kept = (0..entries.len()).filter(|at| !is_removal(&entries[*at])).collect();
         return match growing::rule(entries, kept, fault) {
             // An element may have been removed by an operation of unknown outcome.
-            Ruling::Wrong(_) if entries.iter().any(is_removal) => Ruling::Unsure,
+            Ruling::Wrong(_) if entries.iter().any(is_removal) => lazy::rule(entries),
             ruling => ruling,
         };
     }

@@ -46,7 +46,7 @@ impl Timeline {
         let mut operations = Vec::with_capacity(entries.len());
         let mut unknown: BTreeMap<i128, Vec<(u64, usize)>> = BTreeMap::new();
         let mut grows = true;
-        for (entry, Entry { role, call, ret, completed }) in entries.iter().copied().enumerate() {
+        for (entry, Entry { role, call, ret, completed, .. }) in entries.iter().copied().enumerate() {
             let (Role::Increment(value) | Role::Count(value)) = role else { continue };
             let (is_read, value) = (matches!(role, Role::Count(_)), i128::from(value));
             grows &= is_read || value >= 0;

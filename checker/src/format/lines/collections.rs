@@ -5,6 +5,7 @@ use crate::format::fields::{Expected, Fields, Lines};
 use crate::format::value::Value;
 use crate::models::Text;
 use crate::models::append_list::{self, AppendList};
+use crate::models::bounded_queue::{self, BoundedQueue};
 use crate::models::priority_queue::{self, PriorityQueue};
 use crate::models::queue::{self, Queue};
 use crate::models::set::{self, Set};
@@ -119,6 +120,26 @@ impl Lines for Queue {
         }
         if let Some(Output::Taken(taken)) = output {
             fields.output = nullable(taken);
+        }
+    }
+}
+
+/// The operations of a queue; an `enqueue` that was refused has `"ok":false`.
+impl Lines for BoundedQueue {
+    fn decode(fields: &Fields) -> Result<(queue::Input, Option<bounded_queue::Output>), Expected> {
+        if fields.op != "enqueue" || fields.ok != Some(false) {
+            return Queue::decode(fields)
+                .map(|(input, output)| (input, output.map(bounded_queue::Output::Served)));
+        }
+        check_arguments(fields)?;
+        let input = queue::Input::Enqueue { key: fields.key()?, value: fields.value()? };
+        Ok((input, fields.answer(&["ok"], || Ok(bounded_queue::Output::Full))?))
+    }
+
+    fn encode(fields: &mut Fields, input: &queue::Input, output: Option<&bounded_queue::Output>) {
+        Queue::encode(fields, input, output.and_then(bounded_queue::Output::served));
+        if output == Some(&bounded_queue::Output::Full) {
+            fields.ok = Some(false);
         }
     }
 }

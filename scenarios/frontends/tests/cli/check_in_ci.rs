@@ -24,7 +24,7 @@ const WRONG: &str = r#"{"client":0,"op":"get","key":"k","output":1,"call":0,"ret
 
 /// Returns a history in which the key `slow` has 120 concurrent puts, and reads that no order of them explains.
 fn hard() -> String {
-    let put = |n| json!({"client": n, "op": "put", "key": "slow", "value": n / 2, "call": 0, "return": 10});
+    let put = |n| json!({"client": n, "op": "put", "key": "slow", "value": n / 5, "call": 0, "return": 10});
     let get = |n| json!({"client": n, "op": "get", "key": "slow", "output": n, "call": 20, "return": 30});
     (0..120).map(put).chain((1..3).map(get)).fold(FINE.to_owned(), |text, line| format!("{text}\n{line}"))
 }

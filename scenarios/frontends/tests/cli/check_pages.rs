@@ -67,13 +67,13 @@ const BACK: &str = r#"
 {"client":2,"op":"get","key":"k","output":"1","call":50,"return":60}
 "#;
 
-/// Every value is written twice, so only a search can decide.
+/// Only a search finds that the put of unknown outcome explains the failed compare-and-set.
 const TWICE: &str = r#"
 {"client":0,"op":"put","key":"k","value":"1","call":10,"return":50}
 {"client":1,"op":"put","key":"k","value":"1","call":10,"return":50}
-{"client":2,"op":"put","key":"k","value":"2","call":10,"return":50}
+{"client":2,"op":"put","key":"k","value":"2","call":10}
 {"client":3,"op":"get","key":"k","output":"1","call":20,"return":60}
-{"client":4,"op":"get","key":"k","output":"2","call":20,"return":60}
+{"client":4,"op":"cas","key":"k","from":"1","value":"3","ok":false,"call":70,"return":80}
 "#;
 
 const DIVERGED: &str = r#"

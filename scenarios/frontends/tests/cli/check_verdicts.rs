@@ -162,7 +162,7 @@ fn ran_out() {
     // Concurrent puts of equal values, so that the checker has to search.
     let mut text = String::new();
     for client in 0..40 {
-        let value = client / 2;
+        let value = client / 5;
         text.push_str(&format!(
             "{{\"client\":{client},\"op\":\"put\",\"key\":\"k\",\"value\":{value},\"call\":0,\"return\":10}}\n"
         ));

@@ -33,13 +33,13 @@ pub(crate) const STALE: &str = r#"
 {"client":2,"op":"get","key":"k","output":"1","call":50,"return":60}
 "#;
 
-/// Values are written twice, so only the search can decide.
+/// Only the search finds that the put of unknown outcome explains the failed compare-and-set.
 const TWICE: &str = r#"
 {"client":0,"op":"put","key":"k","value":"1","call":10,"return":50}
 {"client":1,"op":"put","key":"k","value":"1","call":10,"return":50}
-{"client":2,"op":"put","key":"k","value":"2","call":10,"return":50}
+{"client":2,"op":"put","key":"k","value":"2","call":10}
 {"client":3,"op":"get","key":"k","output":"1","call":20,"return":60}
-{"client":4,"op":"get","key":"k","output":"2","call":20,"return":60}
+{"client":4,"op":"cas","key":"k","from":"1","value":"3","ok":false,"call":70,"return":80}
 "#;
 
 pub(crate) fn check(files: &[(&str, &str)], flags: &str) -> Finished {
@@ -71,6 +71,13 @@ fn verdicts() {
     check(&[("m", missing)], "--model kv").code(1);
     check(&[("m", missing)], "--model kv --missing-is-empty").code(0);
     check(&[("m", missing)], "--model register --missing-is-empty").code(64).stderr("--model kv");
+    let full = r#"{"client":0,"op":"enqueue","value":1,"call":1,"return":2}
+{"client":0,"op":"enqueue","value":2,"ok":false,"call":3,"return":4}
+{"client":0,"op":"dequeue","output":1,"call":5,"return":6}"#;
+    check(&[("q", full)], "--model queue").code(64).stderr("--capacity");
+    check(&[("q", full)], "--model queue --capacity 1").code(0);
+    check(&[("q", full)], "--model queue --capacity 2").code(1).stdout("failed to enqueue 2");
+    check(&[("q", full)], "--model stack --capacity 1").code(64).stderr("--model queue");
 }
 
 fn bad_input() {
