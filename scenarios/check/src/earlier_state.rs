@@ -67,20 +67,22 @@ fn is_linearizable(model: &AnyModel, mut history: Vec<OperationOf<AnyModel>>) ->
     holds(model, &history, BUDGET) == Some(true) && (!is_coarse || keeps_client_order())
 }
 
-/// Returns a hint for a bank that has more money than was deposited, whatever else is wrong with it.
+/// Returns a hint for a bank that has more money than was deposited from the start, whatever else is wrong with it.
 pub(super) fn money<M: Lines>(history: &[Operation<M::Input, M::Output>]) -> Option<String> {
-    let (mut deposited, mut shown) = (0_i128, 0_i128);
-    for fields in history.iter().map(fields::<M>) {
-        let amount = i128::from(fields.amount.unwrap_or(0));
-        let balance =
-            |balance: &Value| if let Value::Number(balance) = balance { i128::from(*balance) } else { 0 };
-        match &fields.output {
-            Some(Value::Map(balances)) => shown = shown.max(balances.values().map(balance).sum()),
-            _ if fields.op == "deposit" => deposited += amount,
-            _ if fields.ok == Some(true) => shown = shown.max(amount),
-            _ => {}
-        }
-    }
+    let all = Vec::from_iter(history.iter().map(fields::<M>));
+    let amounts = |op: &'static str| {
+        let done = all.iter().filter(move |fields| fields.op == op && fields.ok != Some(false));
+        done.map(|fields| i128::from(fields.amount.unwrap_or(0)))
+    };
+    let balance =
+        |balance: &Value| if let Value::Number(balance) = balance { i128::from(*balance) } else { 0 };
+    let totals = all.iter().filter_map(|fields| match &fields.output {
+        Some(Value::Map(balances)) => Some(balances.values().map(balance).sum()),
+        _ => None,
+    });
+    // Money never leaves the bank, so every read shows what it began with.
+    let shown: i128 = totals.min().or(amounts("transfer").max())?;
+    let deposited = amounts("deposit").sum();
     (shown > deposited).then(|| {
         "the accounts have more money than was deposited; --initial gives their first balances (account=balance,…, \
          @FILE or first-read)"

@@ -26,13 +26,15 @@ type States = BTreeMap<String, Value>;
 struct Candidates {
     /// Those that were read and that no transaction wrote.
     certain: States,
+    /// The keys among these whose first read has not shown that value.
+    late: BTreeSet<String>,
     /// Of other registers, the first values that were read.
     possible: BTreeMap<String, Vec<Value>>,
 }
 
 /// Returns a hint that names `--initial`, if some state explains the history or some read needs one.
 pub(super) fn hint(keys: Keys, isolation: Isolation, recorded: &Recorded) -> Option<String> {
-    let Candidates { certain, possible } = candidates(recorded);
+    let Candidates { mut certain, late, possible } = candidates(recorded);
     let length = recorded.transactions.len();
     let ops: usize = recorded.transactions.iter().map(|transaction| transaction.ops.len()).sum();
     let mut trials = 0..if length > MOST { 0 } else { (WORK / ops.max(1)).clamp(1, TRIALS) };
@@ -61,6 +63,7 @@ pub(super) fn hint(keys: Keys, isolation: Isolation, recorded: &Recorded) -> Opt
     };
     let tried = (0..).map_while(combination).map_while(|states| Some((explains(&states)?, states)));
     let Some(mut states) = { tried }.find_map(|(holds, states)| holds.then_some(states)) else {
+        certain.retain(|key, _| !late.contains(key));
         return (!certain.is_empty()).then(|| {
             format!(
                 "reads saw values that no transaction wrote; if keys began with them, {}",
@@ -94,7 +97,8 @@ fn candidates(recorded: &Recorded) -> Candidates {
         ops.filter_map(|op| Some((op.key(), op.written()?))).collect_by_insert();
     let mut committed: Vec<_> = all.filter(|transaction| transaction.status == Status::Ok).collect();
     committed.order_by_key(|transaction| transaction.returned);
-    let (mut found, mut were_empty) = (Candidates::default(), BTreeSet::new());
+    let (mut found, mut were_empty, mut were_read) =
+        (Candidates::default(), BTreeSet::new(), BTreeSet::new());
     for op in committed.into_iter().flat_map(|transaction| &transaction.ops) {
         let Op::Read { key, saw: Some(saw) } = op else { continue };
         let is_unwritten = |value: &&Scalar| !written.contains(&(key, *value));
@@ -115,6 +119,9 @@ fn candidates(recorded: &Recorded) -> Candidates {
                     values.push(value(saw));
                 }
             }
+        }
+        if were_read.insert(key) && !found.certain.contains_key(&name(key)) {
+            found.late.insert(name(key));
         }
     }
     found.certain.retain(|key, _| !were_empty.contains(key));

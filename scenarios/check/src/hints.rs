@@ -1,8 +1,10 @@
-//! Explanations for a violation other than a fault of the system: how the history was recorded or read.
+//! Hints about how a history was recorded or read: what else may explain a violation, and what makes a search hard.
+
+use std::collections::BTreeSet;
 
 use stormglass_checker::format::fields::{Fields, Lines};
 use stormglass_checker::format::value::Value;
-use stormglass_checker::{Counterexample, Operation};
+use stormglass_checker::{Counterexample, Operation, Role};
 
 use super::objects::File;
 
@@ -46,4 +48,35 @@ pub(super) fn missing_is_empty<M: Lines>(
          --missing-is-empty"
             .to_owned()
     })
+}
+
+/// Names those of the usual reasons for a long search that the operations of this key have.
+pub(super) fn easier<M: Lines>(
+    model: &M,
+    history: &[Operation<M::Input, M::Output>],
+    key: Option<&str>,
+) -> Option<String> {
+    let of_key = || history.iter().filter(|operation| model.key(&operation.input) == key);
+    let mut values = BTreeSet::new();
+    let has_repeats = of_key().any(|operation| match model.role(&operation.input, None) {
+        Role::Write(Some(value))
+        | Role::Swap { to: Some(value), .. }
+        | Role::Append { token: value, .. }
+        | Role::AppendElement(value)
+        | Role::Enqueue(value)
+        | Role::Push(value)
+        | Role::Insert { value, .. } => !values.insert(value),
+        _ => false,
+    });
+    let mut times = Vec::from_iter(of_key().filter_map(|it| Some((it.call, it.returned_at()?))));
+    times.sort_unstable();
+    let has_overlaps = times.windows(2).any(|pair| pair[1].0 <= pair[0].1);
+    let has_unknown = of_key().any(|it| it.returned.is_none() && !model.read_only(&it.input, None));
+    let remedies = [
+        has_repeats.then_some("unique values"),
+        has_overlaps.then_some("fewer concurrent clients"),
+        has_unknown.then_some("fewer unknown outcomes"),
+    ];
+    let remedies = Vec::from_iter(remedies.into_iter().flatten());
+    (!remedies.is_empty()).then(|| format!("A search is easier with {}.", remedies.join(", or ")))
 }

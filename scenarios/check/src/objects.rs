@@ -279,6 +279,8 @@ impl CheckSpec {
                 let mut result = FileResult::stopped(file, Level::Linearizable, why, explored);
                 if let Some(keys) = open.take() {
                     keys.add_to(&mut result);
+                    let history = &imported.history.operations;
+                    result.remarks.extend(hints::easier(model, history, result.key.as_deref()));
                 }
                 result
             }

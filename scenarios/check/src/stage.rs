@@ -28,7 +28,7 @@ pub(super) struct OpenKeys {
 }
 
 impl OpenKeys {
-    /// Adds the hardest key to an undecided result, with what makes a key easier.
+    /// Adds the hardest key to an undecided result.
     pub(super) fn add_to(self, result: &mut FileResult) {
         let size = count("operation", self.operations, 0);
         let subject = match &self.hardest {
@@ -39,10 +39,7 @@ impl OpenKeys {
             0 => String::new(),
             others => format!(", and {} had no verdict yet", count("other key", others, 0)),
         };
-        result.remarks.push(format!(
-            "{subject} was too hard{others}\n\
-             Unique values, fewer concurrent clients and fewer unknown outcomes make a search easier."
-        ));
+        result.remarks.push(format!("{subject} was too hard{others}"));
         result.key = self.hardest;
     }
 }

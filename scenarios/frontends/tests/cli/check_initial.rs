@@ -115,6 +115,14 @@ fn no_guess() {
     for level in ["linearizable", "sequential"] {
         check(&[("bank", bank)], &format!("--model bank --level {level}")).code(1).stdout("--initial gives");
     }
+    // No state explains money or a value that appears after other reads.
+    let said = check(&[("bank", &bank.replace(r#"{"a":10}"#, "{}"))], "--model bank").code(1);
+    assert!(!said.out.contains("--initial"), "{}", said.out);
+    let late = r#"{"client":0,"txn":[["w","x",1]],"type":"ok","call":0,"return":1}
+{"client":0,"txn":[["r","x",1]],"type":"ok","call":2,"return":3}
+{"client":0,"txn":[["r","x",9]],"type":"ok","call":4,"return":5}"#;
+    let said = check(&[("late", late)], "--model rw-register --level strict-serializable").code(1);
+    assert!(!said.out.contains("--initial"), "{}", said.out);
 }
 
 fn hints() {
