@@ -150,7 +150,7 @@ impl Check {
         }
         if let Some(path) = &self.junit {
             write_output(path, junit_xml(&cases, &[]).as_bytes())
-                .map_err(|error| CommandError::usage(format!("--junit {}: {error}", path.display())))?;
+                .map_err(|error| CommandError::of_output("--junit", path, &error))?;
         }
         if let Some((path, page)) = self.html.as_ref().zip(page) {
             save(path, &page)?;

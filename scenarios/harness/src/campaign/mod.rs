@@ -178,6 +178,7 @@ impl Campaign {
             )));
         }
         let Some((file, lock)) = interrupted.pop() else { return Err(already_running(&first)) };
+        write::remove_unfinished(file.parent().unwrap_or(folder));
         Campaign::open(CampaignState::load(&file)?, file, lock, stories)
     }
 

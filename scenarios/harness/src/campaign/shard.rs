@@ -4,6 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+/// The most shards of a campaign. `merge` lists each one that is missing.
+const MAX_SHARDS: u64 = 100_000;
+
 /// One machine's share of a campaign. `index` counts from 1, and `of` is the number of shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -56,12 +59,21 @@ pub(crate) fn shard(text: &str) -> Result<Shard, String> {
     let wrong = || format!("'{text}' is not a shard: write I/N with 1 ≤ I ≤ N, as 2/8");
     let (index, of) = text.split_once('/').ok_or_else(wrong)?;
     let (index, of) = (index.parse().map_err(|_| wrong())?, of.parse().map_err(|_| wrong())?);
+    if of > MAX_SHARDS {
+        return Err(format!("'{text}' is not a shard: a campaign has at most {MAX_SHARDS} of them"));
+    }
     if index == 0 || index > of { Err(wrong()) } else { Ok(Shard { index, of }) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_number_of_shards_is_limited() {
+        assert!(shard("1/100000").is_ok());
+        assert!(shard("1/4000000000").unwrap_err().contains("at most 100000"));
+    }
 
     #[test]
     fn each_seed_belongs_to_one_shard() {

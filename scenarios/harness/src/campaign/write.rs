@@ -10,6 +10,9 @@ use crate::support::{FileKind, os};
 /// The permission bits for reading and writing, for all users.
 const READ_WRITE: u32 = 0o666;
 
+/// The beginning of the name of a file that is being written.
+const UNFINISHED: &str = ".stormglass-unfinished-";
+
 /// Writes a file atomically, creating its folder if necessary. If `bytes` is a recognised kind of
 /// output (a finding, trace or report), refuses to overwrite a file of a different kind.
 pub fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
@@ -47,17 +50,43 @@ fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     }
     let folder = path.parent().unwrap_or(path);
     fs::create_dir_all(folder)?;
-    let mut temporary =
-        tempfile::Builder::new().make_in(folder, |temporary| os::create_new(temporary, mode))?;
+    let mut temporary = tempfile::Builder::new()
+        .prefix(UNFINISHED)
+        .make_in(folder, |temporary| os::create_new(temporary, mode))?;
+    // Where files cannot be locked, `remove_unfinished` leaves them alone.
+    _ = temporary.as_file().try_lock();
     temporary.write_all(bytes)?;
     temporary.as_file().sync_all()?;
     temporary.persist(path)?;
     Ok(())
 }
 
+/// Removes the files that a killed process was writing. A live one has locked its file before the first byte.
+pub(super) fn remove_unfinished(folder: &Path) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let is_begun = entry.file_name().to_string_lossy().starts_with(UNFINISHED)
+            && entry.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
+        if is_begun && File::open(entry.path()).is_ok_and(|file| file.try_lock().is_ok()) {
+            _ = fs::remove_file(entry.path());
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_abandoned_files_are_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        let paths =
+            [&format!("{UNFINISHED}a"), &format!("{UNFINISHED}b"), "c"].map(|name| folder.path().join(name));
+        paths.iter().for_each(|path| fs::write(path, "{").unwrap());
+        let in_use = File::open(&paths[1]).unwrap();
+        in_use.lock().unwrap();
+        remove_unfinished(folder.path());
+        assert_eq!(paths.map(|path| path.exists()), [false, true, true]);
+    }
 
     #[test]
     fn a_file_is_replaced() {

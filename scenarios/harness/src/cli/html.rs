@@ -105,8 +105,7 @@ pub(super) fn write_page_of_trace(path: &Path, trace: &Path) -> CommandResult<()
 
 /// Writes an HTML report and prints its `file://` URL, unless `path` stands for stdout.
 pub fn save(path: &Path, html: &str) -> CommandResult<()> {
-    write_output(path, html.as_bytes())
-        .map_err(|error| CommandError::usage(format!("--html {}: {error}", path.display())))?;
+    write_output(path, html.as_bytes()).map_err(|error| CommandError::of_output("--html", path, &error))?;
     if !is_stdout(path) {
         print_line(&format!("  report:  {}", link(path)?))?;
     }

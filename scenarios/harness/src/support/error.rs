@@ -42,6 +42,16 @@ impl CommandError {
         CommandError::Internal(format!("{}: {error}", path.display()))
     }
 
+    /// The error for an output that cannot be written. A full disk is no mistake of the caller.
+    #[doc(hidden)]
+    pub fn of_output(flag: &str, path: &std::path::Path, error: &io::Error) -> CommandError {
+        let text = format!("{flag} {}: {error}", path.display());
+        match error.kind() {
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => CommandError::Internal(text),
+            _ => CommandError::usage(text),
+        }
+    }
+
     /// The error for a gdb that has not started.
     #[doc(hidden)]
     pub fn no_gdb(error: &io::Error) -> CommandError {
