@@ -32,6 +32,9 @@ use crate::certificates::Certificates;
 /// The most nodes of one table.
 pub(super) const MAX_COUNT: u32 = 100;
 
+/// The most nodes and clients of all tables together.
+const MAX_HOSTS: usize = 500;
+
 pub(super) const NOT_IN_BUNDLE: &str =
     "a bundle cannot have a `model-program`, which runs outside of the world";
 
@@ -194,6 +197,10 @@ fn validate_tables(file: &File) -> Result<(), StoryFileError> {
                 &group.name,
                 format!("two nodes or clients are called `{}`", host.name),
             ));
+        }
+        if names.len() > MAX_HOSTS {
+            let text = format!("a story has at most {MAX_HOSTS} nodes and clients; lower a `count`");
+            return Err(StoryFileError::at(&group.name, text));
         }
     }
     file.node.iter().try_for_each(validate_node)?;

@@ -92,6 +92,12 @@ fn a_wrong_file_is_named() {
             "s.toml:4: unknown key `file`, did you mean `files`?",
         ),
         (&CLIENT.repeat(2), "two nodes or clients are called `c`"),
+        (
+            &["a", "b", "c", "d", "e", "f"]
+                .map(|name| format!("[[node]]\nname = '{name}'\ncount = 100\nrun = ['sh']\n"))
+                .concat(),
+            "at most 500 nodes and clients",
+        ),
     ] {
         run(toml, "").map(|ran| ran.code(64).stderr(expected));
     }
