@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use stormglass_harness::internal::{CommandError, CommandResult, exit_code};
+use stormglass_harness::internal::{CommandError, CommandResult, exit_code, print_line};
 
 use crate::registry::is_left_out;
 
@@ -16,11 +16,23 @@ pub fn command() -> ExitCode {
     let words: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();
     exit_code(match missing_command(&words) {
         Some(text) => Err(CommandError::Usage(text)),
-        None => execute().map_err(with_advice),
+        None => execute(&words).map_err(with_advice),
     })
 }
 
-fn execute() -> CommandResult {
+fn execute(words: &[String]) -> CommandResult {
+    if words == ["--version"] {
+        print_line(concat!("stormglass ", env!("CARGO_PKG_VERSION")))?;
+        return Ok(0);
+    }
+    if let Some(matches) = words.first().and_then(|name| stormglass_frontends::parse_frequent(name)) {
+        #[cfg(feature = "stormglass-kit")]
+        if words[0] != "check" {
+            let stories = stormglass_kit::stories(&crate::registry::systems());
+            return stormglass_frontends::execute(&matches, stories);
+        }
+        return stormglass_frontends::execute(&matches, Vec::new());
+    }
     let line = stormglass_frontends::command_line();
     #[cfg(feature = "stormglass-kit")]
     return stormglass_kit::cli::command(&crate::registry::systems(), line, stormglass_frontends::execute);

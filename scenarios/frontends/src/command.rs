@@ -9,7 +9,7 @@ use serde::Deserialize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, EXEC, Harness, Hashes, RunRequest, StoryLoader, exit_code,
-    names_story_file, parse, parse_words, print_json, printable, recording,
+    names_story_file, parse, parse_as, parse_words, print_json, printable, recording,
 };
 
 use crate::{bundle, cargo, confirm, exec, generate, init, inspect, maelstrom, story_file};
@@ -95,6 +95,16 @@ impl StoryLoader for Executables {
 /// Returns the definition of the command line.
 pub fn command_line() -> clap::Command {
     Command::augment_subcommands(Harness::command())
+}
+
+/// Parses the command line if it is that of `check` or of a worker. They start often, and defining all other
+/// subcommands would take longer than a small check.
+pub fn parse_frequent(name: &str) -> Option<ArgMatches> {
+    parse_as(match name {
+        "check" => <stormglass_check::Check as clap::Args>::augment_args(clap::Command::new("check")),
+        "worker" => Harness::worker(),
+        _ => return None,
+    })
 }
 
 /// Runs the subcommand that clap has parsed.

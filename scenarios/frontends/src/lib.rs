@@ -24,6 +24,8 @@ mod variables;
 mod workload_list;
 mod workloads;
 
+#[doc(hidden)]
+pub use command::parse_frequent;
 pub use command::{cli, command_line, execute, test_command};
 #[doc(hidden)]
 pub use workload_list::{GeneratedWorkload, generated_workloads};

@@ -99,6 +99,11 @@ enum Command {
 }
 
 impl Harness {
+    /// Returns the definition of the subcommand `worker` alone.
+    pub fn worker() -> clap::Command {
+        <Limits as clap::Args>::augment_args(clap::Command::new("worker"))
+    }
+
     /// Runs the subcommand that clap has parsed.
     pub fn execute(matches: &ArgMatches, stories: &Catalog) -> CommandResult {
         let harness =
@@ -140,6 +145,14 @@ pub fn parse(command: clap::Command) -> Result<ArgMatches, u8> {
     let mut words = crate::support::os::arguments();
     let program = words.next();
     parse_all(command, program, words.collect())
+}
+
+/// Parses the command line with this one subcommand. Returns `None` if there is anything to print, for which
+/// [`parse`] needs all subcommands.
+pub fn parse_as(subcommand: clap::Command) -> Option<ArgMatches> {
+    let words = Vec::from_iter(crate::support::os::arguments());
+    guess::remember(words.get(1..)?);
+    clap::Command::new("stormglass").subcommand(subcommand).try_get_matches_from(words).ok()
 }
 
 /// Parses the `words` after the program's name. For a likely mistake, suggests a correction in place of clap's error.

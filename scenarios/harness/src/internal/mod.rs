@@ -21,7 +21,7 @@ pub use crate::cli::search::{SeedSearch, has_shard_variable, search};
 pub use crate::cli::second_run::repeats;
 pub use crate::cli::single_run::run_with_trace;
 pub use crate::cli::subject::{InputArgs, RunArgs, describe_finding, is_bundle};
-pub use crate::cli::{Harness, parse, parse_words, test_command};
+pub use crate::cli::{Harness, parse, parse_as, parse_words, test_command};
 pub use crate::faults::state::Failover;
 pub use crate::history::dispute::{Contradiction, Dispute};
 pub use crate::outcome::{
