@@ -17,9 +17,20 @@ const never = math.MaxInt64
 
 // A missing value is the empty string.
 type Operation struct {
-	Op, Key, From, Value, Output string
-	Ok                           bool
-	Call, Return                 int64
+	Op, Key             string
+	From, Value, Output Text
+	Ok                  bool
+	Call, Return        int64
+}
+
+// A string or a number in JSON. The strings of the benchmarks have no escapes.
+type Text string
+
+func (text *Text) UnmarshalJSON(data []byte) error {
+	if string(data) != "null" {
+		*text = Text(strings.Trim(string(data), `"`))
+	}
+	return nil
 }
 
 // The formats with separate lines for calls and returns, by file extension.
@@ -68,13 +79,13 @@ func fromEvents(text string, format *regexp.Regexp) (operations []*Operation) {
 		}
 		switch event["type"] {
 		case "invoke":
-			it := &Operation{Op: event["op"], Key: event["key"], From: event["from"], Value: event["value"]}
+			it := &Operation{Op: event["op"], Key: event["key"], From: Text(event["from"]), Value: Text(event["value"])}
 			it.Call, it.Return = int64(time), never
 			open[event["client"]] = it
 			operations = append(operations, it)
 		case "ok", "fail":
 			it := open[event["client"]]
-			it.Output, it.Ok, it.Return = event["value"], event["type"] == "ok", int64(time)
+			it.Output, it.Ok, it.Return = Text(event["value"]), event["type"] == "ok", int64(time)
 		}
 	}
 	return operations

@@ -1,4 +1,5 @@
 // Measures Porcupine for `cargo xtask bench checker --against`. Its arguments are a model and history files.
+// With `once` for the model, it checks one file and exits with 1 if that is not linearizable.
 package main
 
 import (
@@ -38,6 +39,12 @@ func main() {
 	}
 	switch os.Args[1] {
 	case "cas-register", "kv", "kv-lab", "queue", "stack":
+	case "once":
+		runtime.GOMAXPROCS(1)
+		if !porcupine.CheckOperations(model, read(os.Args[2])) {
+			os.Exit(1)
+		}
+		return
 	default:
 		os.Exit(noSuchWorkload)
 	}

@@ -35,23 +35,23 @@ func step(state, input, _ any) (bool, any) {
 	isUnknown := it.Return == never
 	switch it.Op {
 	case "get", "read":
-		return isUnknown || it.Output == value, state
+		return isUnknown || string(it.Output) == value, state
 	case "put", "write":
-		return true, it.Value
+		return true, string(it.Value)
 	case "append":
-		return true, value + it.Value
+		return true, value + string(it.Value)
 	case "cas":
-		if value != it.From {
+		if value != string(it.From) {
 			return isUnknown || !it.Ok, state
 		}
-		return isUnknown || it.Ok, it.Value
+		return isUnknown || it.Ok, string(it.Value)
 	case "enqueue":
-		return true, value + it.Value + "\n"
+		return true, value + string(it.Value) + "\n"
 	case "push":
-		return true, it.Value + "\n" + value
+		return true, string(it.Value) + "\n" + value
 	case "dequeue", "pop":
 		first, rest, _ := strings.Cut(value, "\n")
-		return isUnknown || it.Output == first, rest
+		return isUnknown || string(it.Output) == first, rest
 	}
 	panic("unknown operation " + it.Op)
 }
