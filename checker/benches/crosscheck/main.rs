@@ -182,7 +182,7 @@ const FAULTS: [(Fault, Notices); 37] = [
     (Fault::OpenIntervals, noticed::<Maps>),
     (Fault::GreedyWherever, noticed::<CasRegisters>),
     (Fault::MemoWithoutState, noticed::<Maps>),
-    (Fault::DominationReversed, noticed::<Maps>),
+    (Fault::DominationReversed, noticed::<Counters>),
     (Fault::CutsAmongConcurrent, noticed::<Maps>),
     (Fault::EquivalentsBeforeTheirCall, noticed::<Registers>),
     (Fault::UnknownMakesNothing, noticed::<Registers>),

@@ -142,6 +142,10 @@ fn path(entries: &[Entry<'_>]) -> Option<Path> {
 fn follow(path: Path, entries: &[Entry<'_>], fault: Fault, room: &mut Room) -> Ruling {
     let ruling = match run(path, entries, fault, room) {
         Ruling::Unsure => necessary::rule(path, entries, fault, room),
+        // Few small histories that hold would otherwise reach a fault in the conditions.
+        Ruling::Holds(_) if matches!(fault, Fault::RepliesAtTheirCall | Fault::RepliesAtTheirReturn) => {
+            necessary::rule(path, entries, fault, room)
+        }
         ruling => ruling,
     };
     let mut renamed = || repeats::rule(entries, &mut |entries| run(path, entries, fault, room));

@@ -74,7 +74,7 @@ pub(super) fn consumes(role: &Role<'_>) -> bool {
 }
 
 impl Sources {
-    /// Returns `None` if no value is repeated, or if so many are that guessing is hopeless.
+    /// Returns `None` if no value is repeated, or if too many are for guessing.
     pub(super) fn of(entries: &[Entry<'_>]) -> Option<Self> {
         let mut numbers = FxHashMap::from_iter([(None, 0)]);
         let mut number = |value| {
