@@ -228,12 +228,31 @@ fn files_in_memory_have_neither_the_faults_nor_the_space_of_the_disk() {
 }
 
 fn free_blocks(path: &std::ffi::CStr) -> u64 {
+    space_of(path).f_bavail
+}
+
+fn space_of(path: &std::ffi::CStr) -> libc::statvfs {
     // SAFETY: the path is valid, and zero is valid for all fields.
     unsafe {
         let mut status: libc::statvfs = std::mem::zeroed();
         assert_eq!(libc::statvfs(path.as_ptr(), &raw mut status), 0);
-        status.f_bavail
+        status
     }
+}
+
+#[test]
+fn a_full_disk_keeps_its_size() {
+    let result = run(1, move |world| async move {
+        let node = world.process("node", || {
+            let before = space_of(c"/");
+            std::thread::sleep(Duration::from_secs(2));
+            assert_eq!((space_of(c"/").f_blocks, free_blocks(c"/")), (before.f_blocks, 0));
+        });
+        stormglass_sim::time::sleep(Duration::from_secs(1)).await;
+        world.disk(node, |disk| disk.leave_blocks(Some(0)));
+        assert!(world.wait(node).await.is_success());
+    });
+    assert!(result.is_ok(), "{result:?}");
 }
 
 #[test]

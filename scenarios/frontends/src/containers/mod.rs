@@ -124,7 +124,14 @@ fn aliases(project: &Project, name: &str, index: u32) -> Vec<String> {
         project.services.values().flat_map(|other| &other.links).filter(|(_, target)| *target == name);
     let given =
         service.networks.values().flat_map(|network| &network.aliases).chain(links.map(|(alias, _)| alias));
-    [name.to_owned(), container].into_iter().chain(qualified).chain(given.cloned()).collect()
+    let own = [name.to_owned(), container];
+    let default = service.networks.is_empty().then_some("default");
+    let networks = service.networks.keys().map(String::as_str).chain(default).map(|key| {
+        project.network_names.get(key).cloned().unwrap_or_else(|| format!("{}_{key}", project.name))
+    });
+    let in_networks =
+        Vec::from_iter(networks.flat_map(|network| own.clone().map(|it| format!("{it}.{network}"))));
+    own.into_iter().chain(qualified).chain(given.cloned()).chain(in_networks).collect()
 }
 
 /// Returns how a Compose file is read. Needs none of its images.

@@ -164,9 +164,10 @@ fn cargo_test(typed: &Command, after: usize) -> io::Result<Vec<Command>> {
     let targets =
         (!TARGETS.into_iter().any(has)).then_some("--tests").inspect(|_| print_note("doctests are left out"));
     record(typed, "Cargo.toml", |tool, hook| {
+        let architecture = std::env::consts::ARCH.to_uppercase();
         for libc in ["GNU", "MUSL"] {
             tool.env(
-                format!("CARGO_TARGET_X86_64_UNKNOWN_LINUX_{libc}_RUNNER"),
+                format!("CARGO_TARGET_{architecture}_UNKNOWN_LINUX_{libc}_RUNNER"),
                 format!("sh {}", hook.display()),
             );
         }

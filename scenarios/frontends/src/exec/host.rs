@@ -13,6 +13,7 @@ use stormglass_harness::internal::{Failure, span};
 use stormglass_sim::NodeId;
 
 use super::hang::Watch;
+use super::named_paths;
 use super::steps::Step;
 use super::story::{Command, LONG};
 use super::test_count::TestCount;
@@ -145,11 +146,16 @@ impl Running<'_> {
     /// Appends the names of the failed tests and the hints to the output. If the command's `test` is among the failed
     /// tests, only that one identifies the failure.
     fn describe(&self, end: &mut ProcessEnd) {
-        if self.host.shows_output {
+        let Host { command, stage, shows_output, .. } = self.host;
+        // A sweep lists the files itself.
+        let needs_advice = !end.exit.is_success() && !command.is_swept();
+        let advice = needs_advice.then(|| named_paths::hints(command, stage.world(), self.node, &end.output));
+        if *shows_output {
             end.output.clear();
         }
         end.output.extend(end.symptoms.tests.iter().flat_map(|name| ["\nfailed test: ", name]));
         end.output += &self.hints();
+        end.output.extend(advice);
         if let Some(test) = &self.host.command.test {
             end.symptoms.keep_only_test(test);
         }

@@ -5,6 +5,7 @@ mod hang;
 mod host;
 pub(crate) mod input;
 mod keep;
+mod named_paths;
 pub(crate) mod saved;
 mod seeds;
 mod steps;

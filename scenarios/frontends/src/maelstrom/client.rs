@@ -161,6 +161,10 @@ fn check(request: &str, reply: &Message, field: Option<Field>) -> Result<(), Str
     {
         return Err(format!("expected \"{name}\" with {form}"));
     }
+    // Maelstrom has no schema for this reply, and looks only at its type.
+    if request == "init" {
+        return Ok(());
+    }
     let is_known = |key: &str| {
         matches!(key, "type" | "msg_id" | "in_reply_to") || field.is_some_and(|field| field.name == key)
     };

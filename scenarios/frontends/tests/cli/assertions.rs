@@ -176,7 +176,9 @@ fn the_library_of_the_sdks_is_replaced() {
         #include <string.h>
         #include <sys/resource.h>
         unsigned long fuzz_get_random(void);
+        void __sanitizer_cov_pcs_init(void);
         int main(int count, char **arguments) {{
+            __sanitizer_cov_pcs_init();
             void *library = count > 1 ? dlopen(arguments[1], RTLD_NOW) : dlopen(0, RTLD_NOW);
             void (*send)(const char *, size_t) = dlsym(library, "fuzz_json_data");
             if (fuzz_get_random() == fuzz_get_random()) return 0;
@@ -186,7 +188,7 @@ fn the_library_of_the_sdks_is_replaced() {
         }}"#,
         message("Always", Some(false))
     );
-    let stub = "void fuzz_json_data(void) {} unsigned long fuzz_get_random(void) { return 4; }";
+    let stub = "void __sanitizer_cov_pcs_init(void) {} void fuzz_json_data(void) {} unsigned long fuzz_get_random(void) { return 4; }";
     let Some(folder) = story("", "") else { return };
     let folder = folder.path();
     fs::write(folder.join("main.c"), source).unwrap();

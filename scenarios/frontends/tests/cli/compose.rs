@@ -62,9 +62,9 @@ fn services_have_their_names_and_addresses() {
         ),
     ];
     let script = "a() { nc -ll -p 1 -e sh -c hostname; }; b() { a; }
-        c() { sleep 1; echo $(for n in a first box db.local 10.0.0.3 linked extra b shop-b-2; do nc $n 1; done) $$ $(ulimit -n) $(id -G) $(hostname -f); }";
+        c() { sleep 1; busybox nslookup -type=a a 127.0.0.11 >/dev/null || exit; echo $(for n in a first box db.local 10.0.0.3 linked extra a.shop_default b shop-b-2; do nc $n 1; done) $$ $(ulimit -n) $(id -G) $(hostname -f); }";
     let Some(project) = project(&services, script, "") else { return };
-    project.run().code(0).stderr(&format!("c: {}b1 b2 2 99 0 5 72 c.d.org\n", "first ".repeat(7)));
+    project.run().code(0).stderr(&format!("c: {}b1 b2 2 99 0 5 72 c.d.org\n", "first ".repeat(8)));
 }
 
 fn services_start_in_order_and_jobs_run_once() {

@@ -31,6 +31,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("flaky::a_pipe_arrives_and_is_not_consumed", a_pipe_arrives_and_is_not_consumed),
     ("flaky::a_socket_arrives_and_is_not_consumed", a_socket_arrives_and_is_not_consumed),
     ("flaky::cargo_builds_once_on_this_machine", cargo_builds_once_on_this_machine),
+    ("flaky::a_failure_names_the_options_for_its_paths", a_failure_names_the_options_for_its_paths),
     ("flaky::a_stored_command_opens", a_stored_command_opens),
     ("flaky::procfs_has_mappings_traffic_and_init", procfs_has_mappings_traffic_and_init),
 ];
@@ -198,6 +199,16 @@ fn cargo_builds_once_on_this_machine() {
     let found = exec(source).code(1).stdout(r#"Ok("shop")"#).stdout("named failed").stdout("in 2 of 2 runs");
     let replay = found.out.lines().find_map(|line| line.strip_prefix("next: rough ")).unwrap();
     call(folder, replay).code(1).stderr("build it again");
+}
+
+fn a_failure_names_the_options_for_its_paths() {
+    let Some(folder) = story("", "") else { return };
+    let inner = folder.path().join("inner");
+    fs::create_dir(&inner).unwrap();
+    fs::write(inner.join("t.sh"), "echo page >/tmp/page.html; echo see /tmp/page.html; cat ../c.sh").unwrap();
+    let exec = |options| call(&inner, &format!("exec --seeds 1 --shrink-time 0 {options} -- sh t.sh"));
+    exec("").code(1).stdout("--keep /tmp saves it").stdout("--readable ../c.sh shows it");
+    exec("--readable ../c.sh").code(0);
 }
 
 fn a_stored_command_opens() {

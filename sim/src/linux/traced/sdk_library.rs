@@ -19,8 +19,12 @@ const GET_RANDOM: u64 = 16;
 const SEND_MESSAGE: u64 = 64;
 
 /// The exported functions, with the offsets of their code. Those for coverage do nothing.
-const FUNCTIONS: [(&str, u64); 9] = [
+///
+/// The functions of the second version of the coverage interface are left out: SDKs look them up, and use the first
+/// version without them.
+const FUNCTIONS: [(&str, u64); 12] = [
     ("fuzz_json_data", SEND_MESSAGE),
+    ("fuzz_json_data_unfilterable", SEND_MESSAGE),
     ("fuzz_get_random", GET_RANDOM),
     ("fuzz_flush", RETURN_ZERO),
     ("fuzz_set_source_name", RETURN_ZERO),
@@ -29,14 +33,16 @@ const FUNCTIONS: [(&str, u64); 9] = [
     ("__sanitizer_cov_trace_pc", RETURN_ZERO),
     ("__sanitizer_cov_trace_pc_guard", RETURN_ZERO),
     ("__sanitizer_cov_trace_pc_guard_init", RETURN_ZERO),
+    ("__sanitizer_cov_trace_pc_guard_internal", RETURN_ZERO),
+    ("__sanitizer_cov_pcs_init", RETURN_ZERO),
 ];
 
 /// The offsets of the parts that follow the headers in the file.
 const DYNAMIC: u64 = 0x140;
 const HASH_TABLE: u64 = 0x1c0;
 const SYMBOLS: u64 = 0x200;
-const NAMES: u64 = 0x300;
-const CODE: u64 = 0x400;
+const NAMES: u64 = 0x340;
+const CODE: u64 = 0x500;
 
 const SYMBOL_SIZE: u64 = 24;
 

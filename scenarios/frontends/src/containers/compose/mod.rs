@@ -45,6 +45,9 @@ pub(super) struct Project {
     pub(super) services: BTreeMap<String, Service>,
     /// The first address of each network that has a subnet.
     pub(super) subnets: BTreeMap<String, Ipv4Addr>,
+    /// The name that Docker gives each network, if that is not `PROJECT_KEY`.
+    #[serde(skip)]
+    pub(super) network_names: BTreeMap<String, String>,
     /// The absolute paths of the Compose file and its `.env` file.
     #[serde(skip)]
     pub(super) files: Vec<PathBuf>,
@@ -180,7 +183,13 @@ impl Project {
         if !mistakes.is_empty() {
             return Err(mistakes);
         }
-        Ok(Project { name: name.to_owned(), services, subnets, files: Vec::new() })
+        Ok(Project {
+            name: name.to_owned(),
+            services,
+            subnets,
+            network_names: context.network_names(),
+            files: Vec::new(),
+        })
     }
 }
 
@@ -269,6 +278,16 @@ impl Context<'_> {
             if part == Component::ParentDir { _ = path.pop() } else { path.push(part) }
         }
         path
+    }
+
+    fn network_names(&self) -> BTreeMap<String, String> {
+        let networks = self.document.get("networks").and_then(|it| it.entries().ok()).unwrap_or_default();
+        let name = |network: &Node| {
+            let is_external = network.get("external").is_some_and(|it| it.flag().unwrap_or(true));
+            let given = network.get("name").and_then(|it| it.text().ok());
+            Some((network.key.clone(), given.or(is_external.then_some(&network.key))?.to_owned()))
+        };
+        networks.into_iter().filter_map(name).collect()
     }
 
     fn subnets(&self, mistakes: &mut Vec<ComposeError>) -> BTreeMap<String, Ipv4Addr> {

@@ -136,10 +136,14 @@ impl Service {
     pub(super) fn read(node: &Node, context: &Context<'_>, mistakes: &mut Vec<ComposeError>) -> Service {
         let mut service = Service { line: node.line, ..Service::default() };
         mistakes.extend(host_name(&node.key, node).err());
-        // The keys are sorted, so `environment` overrides `env_file`.
         match node.settings() {
-            Ok(settings) => mistakes
-                .extend(settings.into_iter().filter_map(|setting| service.set(setting, context).err())),
+            Ok(settings) => {
+                // The values of an `env_file` can use those of `environment`, so the files come last.
+                let (files, others): (Vec<_>, Vec<_>) =
+                    settings.into_iter().partition(|it| it.key == "env_file");
+                mistakes
+                    .extend(others.into_iter().chain(files).filter_map(|it| service.set(it, context).err()));
+            }
             Err(mistake) => mistakes.push(mistake),
         }
         let addresses = service.networks.values().filter(|it| it.ipv4_address.is_some()).count();
@@ -218,19 +222,21 @@ impl Service {
 
     fn read_files(&mut self, node: &Node, context: &Context<'_>) -> Result<()> {
         let mut all = BTreeMap::new();
+        let lookup = |name: &str| (context.lookup)(name).or_else(|| self.environment.get(name)?.clone());
         for item in node.items() {
             let path = context
                 .path(item.text().or_else(|_| item.only(&["path", "required"])?.required("path")?.text())?);
             if item.get("required").map_or(Ok(true), Node::flag)? || inputs::metadata(&path).is_ok() {
                 let remedy =
                     if inputs::metadata(&path).is_ok() { Remedy::Correct } else { Remedy::CreateFile };
-                read_variables(&path, context.lookup, &mut all)
-                    .map_err(|why| item.mistake(why).with(remedy))?;
+                read_variables(&path, &lookup, &mut all).map_err(|why| item.mistake(why).with(remedy))?;
                 self.env_files.push(path);
             }
         }
         all.iter().for_each(|(name, value)| secrets::add(name, value));
-        self.environment.extend(all.into_iter().map(|(name, value)| (name, Some(value))));
+        for (name, value) in all {
+            self.environment.entry(name).or_insert(Some(value));
+        }
         Ok(())
     }
 
@@ -247,7 +253,8 @@ impl Service {
         if node.key != "default" {
             context.declared("networks", &node.key, node)?;
         }
-        let aliases = node.only(&["aliases", "ipv4_address"])?.get("aliases").map_or(&[][..], Node::items);
+        let aliases =
+            node.only(&["aliases", "ipv4_address", "priority"])?.get("aliases").map_or(&[][..], Node::items);
         let network = Network {
             aliases: aliases.iter().map(|it| host_name(it.text()?, it)).collect::<Result<_>>()?,
             ipv4_address: node.get("ipv4_address").map(|it| it.parsed("an address of IPv4")).transpose()?,
@@ -362,8 +369,8 @@ fn policy(node: &Node) -> Result<Option<Policy>> {
     if let Some(Ok(times)) = node.text()?.strip_prefix("on-failure:").map(str::parse) {
         return Ok(Some(Policy::OnFailure(Some(times).filter(|times| *times > 0))));
     }
-    Ok(match node.one_of(&["no", "always", "unless-stopped", "on-failure"])? {
-        "no" => None,
+    Ok(match node.one_of(&["no", "none", "always", "unless-stopped", "on-failure"])? {
+        "no" | "none" => None,
         "on-failure" => Some(Policy::OnFailure(None)),
         _ => Some(Policy::Always),
     })

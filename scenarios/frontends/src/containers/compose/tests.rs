@@ -40,6 +40,7 @@ fn keys_have_their_meanings() {
             json!({"A": "1.1", "B": "1.10", "C": "true", "D": "yes", "E": "8"}),
         ),
         ("volumes: ['../d/:/d:ro,z']", "/volumes/0/source", json!("/d")),
+        ("restart: none", "/restart", json!(null)),
         ("mem_limit: 1.5kb", "/mem_limit", json!(1536)),
         ("healthcheck: {timeout: 1m30s}", "/healthcheck/timeout/secs", json!(90)),
     ] {
@@ -77,6 +78,16 @@ fn a_file_of_variables_has_quotes_and_comments() {
     text::read_variables(text, &lookup, &mut all).unwrap();
     assert_eq!(json!(all), json!({"A": "x y", "B": "$A", "C": "x y\n$A\nd", "D": "a#b", "SET": "v"}));
     assert_eq!(text::read_variables("\nA='", &lookup, &mut all).unwrap_err(), "2: the quote is not closed");
+}
+
+#[test]
+fn a_file_of_variables_sees_the_environment_of_its_service() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("app.env");
+    std::fs::write(&path, "HOST=localhost\nURL=db://$HOST/$SET").unwrap();
+    let found =
+        service(&format!("env_file: '{}'\n  environment: {{HOST: db, SET: own}}", path.display())).unwrap();
+    assert_eq!(found["environment"], json!({"HOST": "db", "SET": "own", "URL": "db://db/v"}));
 }
 
 #[test]

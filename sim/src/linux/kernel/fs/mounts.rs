@@ -132,7 +132,9 @@ impl Caller<'_> {
                 let limit = disk.free_bytes().filter(|_| is_on_disk);
                 let used = if is_on_disk { disk.occupied_bytes() } else { 0 };
                 let free = limit.unwrap_or(TERABYTE.saturating_sub(used).max(TERABYTE / 2));
-                found.blocks = used.saturating_add(free) / BLOCK;
+                // Another program has taken the missing blocks of a full disk, which keeps its size.
+                let least = if disk.config().capacity.is_some() { 0 } else { TERABYTE };
+                found.blocks = used.saturating_add(free).max(least) / BLOCK;
                 found.free_blocks = free / BLOCK;
                 found.available_blocks = free / BLOCK;
                 found.inodes = TERABYTE / BLOCK;

@@ -9,6 +9,9 @@ use crate::model::network::Packet;
 
 pub(super) const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 53)), 53);
 
+/// The address of Docker's name server, which configurations of proxies name.
+pub(super) const OF_DOCKER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11)), 53);
+
 const HEADER: usize = 12;
 /// The types of records, and their class.
 const A: u16 = 1;

@@ -247,6 +247,9 @@ impl Udp {
                 let bytes = if bytes.is_empty() { message.bytes } else { &bytes };
                 match path.target {
                     dns::ADDRESS => dns::serve(world, node, packet, bytes),
+                    dns::OF_DOCKER if world.executables.containers.by_node.contains_key(&node) => {
+                        dns::serve(world, node, packet, bytes);
+                    }
                     _ => world.send_packet(node, peer, packet, bytes),
                 }
             }
