@@ -114,7 +114,8 @@ fn share_of_sites(inputs: &PlanInputs<'_>, strategy: Strategy, lacks_episodes: b
         _ if lacks_episodes => 100,
         Episodes | Events => 75,
         _ if inputs.topology.servers.len() == 1 => 75,
-        // In a cluster, these faults would break the long chains of the other strategies.
+        // The other strategies aim at rare disk changes themselves, and further faults break their long chains.
+        _ if inputs.has_workload && !inputs.topology.quorum_groups().is_empty() => 0,
         _ => 15,
     }
 }
