@@ -88,7 +88,7 @@ fn leftover_locks_are_one_failure() {
 
 fn an_error_may_end_a_command_but_not_crash_it() {
     let Some(folder) = story("", "echo 1 >a || kill -SEGV $$") else { return };
-    sweep(folder.path(), &[]).code(1).stdout("the program ended with").stdout("by 1 full disk");
+    sweep(folder.path(), &[]).code(1).stdout("it has left all files as they were").stdout("by 2 full disks");
     fs::write(folder.path().join("c.sh"), "echo 1 >a || exit 7").unwrap();
     sweep(folder.path(), &[]).code(0).stdout("3 of 3 sites tried");
     // The program ignores a failed sync, so only a power loss after its exit shows the loss.
@@ -153,7 +153,7 @@ fn seeds_try_the_sites_of_a_job() {
     let copy = "set -e; sleep 5; test -f old || exit 0; cp old new";
     let Some(folder) = story_as_written(toml, &format!("{copy}; rm old")) else { return };
     let fuzz = |seeds| call(folder.path(), &format!("fuzz s.toml --from 1 --seeds {seeds} --fail-fast"));
-    fuzz(9).code(1).stdout("the client check").stdout("fault sites:");
+    fuzz(9).code(1).stdout("check ended with exit code 1").stdout("fault sites:");
     fs::write(folder.path().join("c.sh"), format!("{copy}; sync new; rm old")).unwrap();
     fuzz(45).code(0);
 }

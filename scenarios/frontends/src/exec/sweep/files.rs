@@ -10,6 +10,9 @@ use stormglass_sim::{NodeId, World};
 /// Larger files are compared by their lengths alone.
 const MAX_COMPARED: u64 = 1 << 20;
 
+/// What a node creates for itself when it boots.
+const OF_SYSTEM: [&str; 4] = ["/dev", "/run/shm", "/var/lock", "/var/run"];
+
 const MAX_LINES: usize = 20;
 
 /// The files that a node has written, at one moment.
@@ -25,11 +28,17 @@ impl Files {
     pub(in crate::exec) fn of(world: World, node: NodeId) -> Files {
         let paths = world.files_under(node, Path::new("/"));
         let read = |path: PathBuf| {
-            let length = world.disk(node, |disk| disk.metadata(&path)).ok().filter(|it| it.is_file())?.len();
+            let length = world.disk(node, |disk| disk.metadata(&path)).ok()?.len();
             let bytes = (length <= MAX_COMPARED).then(|| world.disk(node, |disk| disk.content(&path)).ok());
             Some((path, Content { length, hash: bytes.flatten().map(|bytes| hash_text(&bytes[..])) }))
         };
-        Files(paths.into_iter().filter(|path| !path.starts_with("/dev")).filter_map(read).collect())
+        Files(
+            paths
+                .into_iter()
+                .filter(|path| !OF_SYSTEM.iter().any(|it| path.starts_with(it)))
+                .filter_map(read)
+                .collect(),
+        )
     }
 
     /// Lists the files that differ from `first`, or from `whole`, which they were right before a power loss. Those that
