@@ -182,12 +182,8 @@ fn searched(
         Decision::Refuted { part, dead_end, explored } => {
             let part = &open[part];
             let views = part.views(object);
-            let mut core = shrink::shrink(object, &views, &dead_end, explored);
+            let core = shrink::shrink(object, &views, &dead_end, explored);
             let dead_end = deepest(object, (part.key, &views), dead_end, explored);
-            // If the core was not minimized, its culprit may be that of an earlier pruning.
-            if dead_end.placed.contains(&core.culprit) && core.operations.contains(&dead_end.culprit) {
-                core.culprit = dead_end.culprit;
-            }
             refuted(part.key, core, dead_end)
         }
     }
@@ -195,7 +191,11 @@ fn searched(
 
 fn refuted(key: Option<&str>, mut core: Core, dead_end: DeadEnd) -> Verdict {
     // Only in a minimal set is every reply needed. In another, the first one that no order explains is to blame.
-    if !core.minimal && !dead_end.foreseen && core.operations.contains(&dead_end.culprit) {
+    let is_arbitrary = !core.minimal && !dead_end.foreseen;
+    // A reply in the longest linearizable prefix is never to blame.
+    if (is_arbitrary || dead_end.placed.contains(&core.culprit))
+        && core.operations.contains(&dead_end.culprit)
+    {
         core.culprit = dead_end.culprit;
     }
     Verdict::NotLinearizable(Box::new(Counterexample {

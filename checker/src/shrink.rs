@@ -361,7 +361,15 @@ impl<'a> Minimizer<'a> {
             Status::Found => Finding::Linearizable,
             Status::Refuted => {
                 let dead_end = search.dead_end(None);
-                Finding::Wrong { culprit: dead_end.culprit, by: Evidence::Instant(dead_end.end) }
+                // A pruning may end the search at a reply that some order explains, because of a later one.
+                let evidence = views
+                    .iter()
+                    .filter(|view| dead_end.foreseen && view.ret.is_some() && view.call <= dead_end.end);
+                let last = evidence.max_by_key(|view| (view.ret, view.call, view.index));
+                Finding::Wrong {
+                    culprit: last.map_or(dead_end.culprit, |view| view.index),
+                    by: Evidence::Instant(dead_end.end),
+                }
             }
             Status::Paused | Status::MemoFull => {
                 self.waste_left = self.waste_left.saturating_sub(cost);

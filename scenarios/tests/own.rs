@@ -137,11 +137,7 @@ fn a_breach_of_the_protocol_is_explained(folder: &Path) {
         (reply(r#""type":"init_ok""#), 255, "expected \"in_reply_to\""),
         (reply(r#""type":"init","in_reply_to":1"#), 1, "expected the type \"init_ok\""),
         // Further fields in `init_ok` are no breach, so the node gets its next request.
-        (
-            reply(r#""type":"init_ok","in_reply_to":1,"node_id":"n1""#) + "; echo asked",
-            1,
-            "n1 printed: asked",
-        ),
+        (reply(r#""type":"init_ok","in_reply_to":1,"node_id":"n1""#) + "; exit 7", 255, "exit code 7"),
     ];
     expect(&mut test_of_node(folder, "echo", "--message-limit 5"), 2, "raise --message-limit");
     expect(&mut test_of_node(folder, "echo", "--rate 0"), 0, "ok after");

@@ -175,6 +175,10 @@ fn operations(
         ModelName::AppendList => list()?.iter().map(|item| named("append", item)).collect(),
         ModelName::Set => list()?.iter().map(|item| named("add", item)).collect(),
         ModelName::Counter => vec![named("inc", value)],
+        ModelName::Queue if matches!((model, value), (AnyModel::BoundedQueue(queue), Value::List(items)) if items.len() > queue.capacity) =>
+        {
+            return Err(wrong("a list within the capacity"));
+        }
         ModelName::Queue => list()?.iter().map(|item| named("enqueue", item)).collect(),
         ModelName::Stack => list()?.iter().map(|item| named("push", item)).collect(),
         ModelName::PriorityQueue => {

@@ -51,7 +51,10 @@ fn no_finding_of_the_first_format_counts_as_fixed() {
     let scratch = tempfile::tempdir().unwrap();
     let mut failing = 0;
     for file in folders.into_iter().flatten() {
-        let path = file.unwrap().path();
+        // The record of a verification is written next to its finding.
+        let file = file.unwrap();
+        let path = scratch.path().join(file.file_name());
+        std::fs::copy(file.path(), &path).unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
         command.current_dir(&scratch);
         let output = command.arg("replay").arg(&path).args(["--trace", "/dev/null"]).output().unwrap();

@@ -8,6 +8,7 @@ use crate::checks::check;
 pub(crate) const TESTS: &[Test] = &[
     ("check_takes_an_initial_state", initial),
     ("check_guesses_no_initial_state", no_guess),
+    ("check_blames_no_reply_of_the_longest_prefix", blames_no_explained_reply),
     ("check_names_other_causes_of_a_violation", hints),
 ];
 
@@ -27,6 +28,11 @@ fn initial() {
     for (state, words) in [("a", "expected account=balance or first-read"), ("a=-1", "not negative")] {
         check(&[("bank", bank)], &format!("--model bank --initial {state}")).code(64).stderr(words);
     }
+
+    let dequeue = r#"{"client":0,"op":"dequeue","output":1,"call":3,"return":4}"#;
+    check(&[("queue", dequeue)], "--model queue --capacity 1 --initial [1,2]")
+        .code(64)
+        .stderr("within the capacity");
 
     let swap = r#"{"client":0,"op":"get","key":"k","output":0,"call":0,"return":1}
 {"client":1,"op":"cas","key":"k","from":0,"value":2,"ok":true,"call":2,"return":3}
@@ -135,4 +141,18 @@ fn hints() {
     check(&[("failed", failed)], "--model cas-register --failed-cas compared")
         .code(1)
         .stdout("this rests on failed compare-and-sets having compared (line 3)");
+}
+
+fn blames_no_explained_reply() {
+    let history = r#"{"client":0,"op":"delete","call":28}
+{"client":1,"op":"cas","value":"a","from":null,"call":61}
+{"client":2,"op":"put","value":"a","call":88,"return":88}
+{"client":3,"op":"put","value":"a","call":95,"return":95}
+{"client":4,"op":"cas","value":"c","from":"a","call":121,"return":121,"ok":true}
+{"client":5,"op":"get","call":126,"return":127,"output":"a"}
+{"client":6,"op":"cas","value":"b","from":"c","call":136,"return":137,"ok":true}
+"#;
+    let ran = check(&[("h", history)], "--model kv --json").code(1);
+    let result: Value = serde_json::from_str(&ran.out).unwrap();
+    assert!(result[0]["sentence"].as_str().unwrap().starts_with("c6"), "{result}");
 }
