@@ -166,6 +166,7 @@ fn operations(
         value: Some(value.clone()),
         ..Fields::default()
     };
+    let capacity = if let AnyModel::BoundedQueue(queue) = model { queue.capacity } else { usize::MAX };
     let steps: Vec<Fields> = match against {
         _ if *value == Value::Null => Vec::new(),
         ModelName::Register | ModelName::CasRegister | ModelName::Kv => vec![named("put", value)],
@@ -175,10 +176,7 @@ fn operations(
         ModelName::AppendList => list()?.iter().map(|item| named("append", item)).collect(),
         ModelName::Set => list()?.iter().map(|item| named("add", item)).collect(),
         ModelName::Counter => vec![named("inc", value)],
-        ModelName::Queue if matches!((model, value), (AnyModel::BoundedQueue(queue), Value::List(items)) if items.len() > queue.capacity) =>
-        {
-            return Err(wrong("a list within the capacity"));
-        }
+        ModelName::Queue if list()?.len() > capacity => return Err(wrong("a list within the capacity")),
         ModelName::Queue => list()?.iter().map(|item| named("enqueue", item)).collect(),
         ModelName::Stack => list()?.iter().map(|item| named("push", item)).collect(),
         ModelName::PriorityQueue => {
