@@ -44,6 +44,8 @@ mod client_order;
 mod combine;
 pub mod consistency;
 #[doc(hidden)]
+pub mod decide;
+#[doc(hidden)]
 pub mod difference;
 mod direct;
 mod explain;

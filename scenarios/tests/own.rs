@@ -23,8 +23,8 @@ const WORKLOADS: [[&str; 3]; 10] = [
     ["g-counter", "--nemesis duplicate,pause", "final read"],
     ["pn-counter", "--nemesis partition,clock", "final read"],
     ["lin-kv", "--nemesis crash --nemesis-interval 1", "not-linearizable"],
-    ["txn-list-append", "--latency 20", "not-isolated"],
-    ["txn-rw-register", "--latency 20 --consistency-models serializable", "not-isolated"],
+    ["txn-list-append", "--latency 20", "the history is not strict serializable"],
+    ["txn-rw-register", "--latency 20 --consistency-models serializable", "the history is not serializable"],
     ["kafka", "--latency 20", "inconsistent-offsets"],
 ];
 

@@ -44,6 +44,7 @@ pub use report::{Anomaly, Malformed, Report, Verdict};
 pub use workload::Workload;
 
 use crate::client_names::ClientNames;
+use crate::decide::Decider;
 use crate::sort::Sort;
 use crate::transactions::{Isolation, Level};
 use crate::verdict::Budget;
@@ -85,6 +86,12 @@ impl Default for Settings {
             clients: ClientNames::default(),
             timed: true,
         }
+    }
+}
+
+impl Settings {
+    fn decider(&self) -> Decider<'_> {
+        Decider { is_timed: self.timed, ..Decider::new(&self.clients, self.budget) }
     }
 }
 

@@ -111,6 +111,7 @@ pub(super) struct Run<'a> {
     /// The key whose operations are being checked.
     pub(super) key: Option<Element>,
     pub(super) phenomena: Vec<Phenomenon>,
+    pub(super) explanation: String,
     anomalies: BTreeMap<Kind, Anomaly>,
     counts: BTreeMap<&'static str, usize>,
     remarks: Vec<String>,
@@ -124,6 +125,7 @@ impl<'a> Run<'a> {
             settings,
             key: None,
             phenomena: Vec::new(),
+            explanation: String::new(),
             anomalies,
             counts,
             remarks: Vec::new(),
@@ -215,7 +217,8 @@ impl<'a> Run<'a> {
             Some(why) => Verdict::Undecided(why),
             None => Verdict::Holds,
         };
-        Report { verdict, anomalies, phenomena: self.phenomena, counts: self.counts, remarks: self.remarks }
+        let Self { phenomena, explanation, counts, remarks, .. } = self;
+        Report { verdict, anomalies, phenomena, explanation, counts, remarks }
     }
 }
 

@@ -5,12 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_checker::decide::with_line;
 use stormglass_checker::format::value::Value;
 use stormglass_checker::transactions::{self, Keys, Op, Recorded, Saw, Scalar, Status};
 use stormglass_checker::{CollectByInsert, Sort};
 
 use super::initial::{Initial, show};
-use super::source::with_line;
 
 /// The reason why the check ends here.
 pub(super) enum Problem {

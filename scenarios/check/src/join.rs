@@ -7,10 +7,10 @@ use std::path::Path;
 use std::rc::Rc;
 
 use serde::Serialize;
+use stormglass_checker::decide::NAMED;
 use stormglass_checker::format::join::{Part, join};
 use stormglass_harness::internal::Remark;
 
-use super::objects::NAMED;
 use super::recording::ignored_evidence;
 use super::source::{name_of, open_argument};
 use super::store::History;
@@ -135,7 +135,8 @@ impl CheckSpec {
             result.remarks.push(remark.to_owned());
         }
         if result.outcome != Outcome::Checked(Verdict::Holds) {
-            result.remarks.push(line_remark(&result, &files));
+            let remark = line_remark(&result, &files);
+            result.remarks.push(remark);
         }
         Ok(FileResult { joined: files, ..result })
     }

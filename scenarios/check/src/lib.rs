@@ -8,14 +8,13 @@
 //!
 //! For the command, `store` finds the history files, `join` merges them, `recording` adds the evidence in a file of
 //! `record`, `supervisor` stops a check that runs out of time or memory, and `result` formats the output.
-//! `run` offers the checkers to the harness, which turns their
-//! decisions into failures. `printed` parses the JSON lines in which client programs report their operations.
+//! `run` checks the operations that Stormglass has recorded. Verdicts and their sentences come from the checker's
+//! `decide`. `printed` parses the JSON lines in which client programs report their operations.
 
 #![expect(missing_docs, reason = "only the front ends use this crate, and clap would print some comments")]
 
 mod announcement;
 mod any_model;
-mod convergence;
 mod earlier_state;
 mod earlier_values;
 mod error;
@@ -35,7 +34,6 @@ pub mod recording;
 mod rendered;
 mod result;
 mod run;
-mod sessions;
 mod source;
 mod spec;
 mod stage;
@@ -54,7 +52,7 @@ use std::time::Duration;
 use clap::Args;
 use stormglass_checker::workloads::Kind;
 use stormglass_harness::Verdict;
-use stormglass_harness::internal::history::{AnomalyClass, BuiltIn, Level, ModelName};
+use stormglass_harness::internal::history::{BuiltIn, Level, ModelName};
 use stormglass_harness::internal::{
     CommandError, CommandResult, FileKind, Stopwatch, USAGE, duration, input_name, is_stdout, junit_xml,
     output_file, print_json_text, print_line, print_note, printable, save, write_output,
@@ -206,11 +204,9 @@ impl Check {
             Ok(spec) => spec,
             Err(error) => {
                 let opened = opened.filter(|_| matches!(error, SpecError::NoSubject) && !self.follow);
-                let remarks = Vec::from_iter(opened.and_then(|opened| self.spec.suggestion(name, opened)));
-                return FileResult {
-                    remarks,
-                    ..unreadable(format!("{name}: {}", error.message(Spelling::Flags)))
-                };
+                let remarks = opened.and_then(|opened| self.spec.suggestion(name, opened));
+                return unreadable(format!("{name}: {}", error.message(Spelling::Flags)))
+                    .with_remarks(remarks);
             }
         };
         let result = match opened.filter(|_| files.len() == 1) {
@@ -222,10 +218,8 @@ impl Check {
                     matches!(error, CheckError::Invalid { .. }) && join::is_regular(&files[0]);
                 let suggestion =
                     may_fit_another.then(|| spec.suggestion(name, Opened::of(file, false).ok()?));
-                FileResult {
-                    remarks: Vec::from_iter(suggestion.flatten()),
-                    ..FileResult::unreadable(name, spec.level(), error.in_file(name))
-                }
+                FileResult::unreadable(name, spec.level(), error.in_file(name))
+                    .with_remarks(suggestion.flatten())
             }),
         };
         let mut result = spec.with_workload(result);

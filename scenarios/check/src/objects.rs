@@ -3,14 +3,11 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use stormglass_checker::consistency;
-use stormglass_checker::format::fields::Lines;
+use stormglass_checker::decide::{Conclusion, Consistency, count};
 use stormglass_checker::format::jsonl::OperationOf;
 use stormglass_checker::format::{Format, Imported, Recorded};
 use stormglass_checker::models::versioned_kv;
-use stormglass_checker::{
-    self as checker, Budget, CheckResult, Clock, CollectByInsert, Explainer, Progress, Refined, Why,
-};
+use stormglass_checker::{self as checker, CheckResult, CollectByInsert, Progress};
 use stormglass_harness::internal::Remark;
 use stormglass_harness::internal::history::IndexedOp;
 
@@ -18,24 +15,18 @@ use super::Level;
 use super::announcement::{Announced, announcing};
 use super::any_model::Output;
 use super::failed_write::{self, CommentedFailure, Failure};
-use super::result::{FileResult, Outcome, count};
-use super::source::{Content, with_line};
+use super::result::{FileResult, Outcome};
+use super::source::Content;
 use super::stage::{OpenKeys, Stage};
 use super::supervisor::{Message, tell};
 use super::weakness::Weakness;
 use super::{
-    AnyModel, CheckError, CheckSpec, FailedCas, ModelName, Source, Verdict, convergence, earlier_state,
-    hints, initial, page, sessions,
+    AnyModel, CheckError, CheckSpec, FailedCas, ModelName, Source, Verdict, earlier_state, hints, initial,
+    page,
 };
 
 /// The columns of the output, after its indentation.
 pub(super) const WIDTH: usize = 98;
-
-/// The most operations that a sentence names.
-pub(super) const NAMED: usize = 12;
-
-/// Bytes that the search for a sequential order may remember, if `--memory` is not given.
-const MEMORY: u64 = 1 << 30;
 
 /// A file of operations that was read.
 pub(super) type File<M> = Imported<Recorded<M>>;
@@ -88,9 +79,8 @@ impl CheckSpec {
     ) -> Result<FileResult, CheckError> {
         let file = source.name();
         let level = self.level();
-        self.name_clients(&mut imported.clients);
         let recorded = &mut imported.history;
-        source.hide_lines(&mut recorded.lines);
+        source.locate(&mut recorded.lines);
         let number = recorded.operations.len();
         let unknown = recorded.operations.iter().filter(|operation| operation.returned.is_none()).count();
         let is_unknown =
@@ -108,17 +98,18 @@ impl CheckSpec {
                 .map_err(CheckError::Initial)?;
             recorded.lines.resize(recorded.operations.len(), 0);
         }
-        // Checks change the times.
         let mut drawn = self.wants_page.then(|| page::operations(&model, &imported));
-        let refined = checker::refine(&mut imported.history.operations);
-        let coarse = refined.coarse;
-        let mut result = match level {
+        let mut result = match level.consistency().expect("the level was validated") {
             _ if !has_success => FileResult::without_success(file, level, "operation"),
-            Level::Sequential => sequential(&model, file, &imported, self.budget(), self.memory),
-            Level::Convergence => convergence::check(file, &imported),
-            Level::ForkLinearizable => sessions::forks(&model, file, &imported, self.budget()),
-            _ if !level.guarantees().is_empty() => sessions::check(&model, file, level, &imported),
-            _ => self.linearizable(&model, source, &mut imported, refined, &size),
+            Consistency::Linearizable => self.linearizable(&model, source, &mut imported, &size),
+            weaker => {
+                let Recorded { operations, lines, timed, .. } = &mut imported.history;
+                FileResult::of(
+                    file,
+                    level,
+                    self.decider(&imported.clients, lines, *timed).decide(&model, operations, weaker),
+                )
+            }
         };
         let is_violation = result.outcome == Outcome::Checked(Verdict::Safety);
         if is_violation {
@@ -131,14 +122,12 @@ impl CheckSpec {
         if is_violation {
             self.explain(&mut result, &model, &imported, failures);
         }
-        if level.asks_for_time() {
-            result.warn_of_coarse_times(coarse);
-        }
+        result.warn_of_coarse_times();
         // The operations that make the initial state are not in the file.
         result.order.retain(|index| *index < number);
         result.contradiction.retain(|index| *index < number);
         result.lines.retain(|line| *line > 0);
-        result.remark = format!("{size}{}", result.remark);
+        result.remark = format!("{size}{}", result.detail);
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
         result.missing_evidence = weakness.as_ref().and_then(Weakness::missing_evidence).map(str::to_owned);
@@ -159,13 +148,22 @@ impl CheckSpec {
         imported: &File<AnyModel>,
         failures: &[Failure],
     ) {
+        if let Some(found) = &result.decision.counterexample {
+            let Recorded { operations, lines, timed, .. } = &imported.history;
+            result.drawing = Some(
+                self.decider(&imported.clients, lines, *timed)
+                    .explainer(model, operations)
+                    .draw(found, WIDTH),
+            );
+            result.entries = IndexedOp::all_of(model, if self.has_final_reads { operations } else { &[] });
+        }
         if let AnyModel::Program(program) = model {
             program.explain(result, imported);
         }
         if let Some(hint) = failed_write::hint(model, imported, failures, result) {
             result.remarks.push(hint);
-        } else if let Some(counterexample) = &result.counterexample {
-            result.remarks.splice(0..0, self.hints(model, imported, counterexample));
+        } else if let Some(counterexample) = &result.decision.counterexample {
+            result.decision.remarks.splice(0..0, self.hints(model, imported, counterexample));
         }
         if self.model == ModelName::Bank && self.initial.is_none() && result.remarks.is_empty() {
             result.remarks.extend(earlier_state::money::<AnyModel>(&imported.history.operations));
@@ -217,101 +215,50 @@ impl CheckSpec {
         }
     }
 
-    /// Checks with the refined times, and explains with those of the file.
+    /// Decides linearizability, and adds to the result how the search went.
     fn linearizable(
         &self,
         model: &AnyModel,
         source: Source<'_>,
         imported: &mut File<AnyModel>,
-        refined: Refined,
         size: &str,
     ) -> FileResult {
-        let file = source.name();
+        let Recorded { operations, lines, timed, .. } = &mut imported.history;
         let open = Cell::new(None);
-        let Announced { value: found, is_printed } =
-            self.search(model, source, &imported.history.operations, size, &open);
-        if found.verdict.is_linearizable() {
-            tell(&Message::Reached(Stage::Checking));
-        }
-        let in_client_order = match &found.verdict {
-            checker::Verdict::Linearizable { witness } if refined.coarse > 0 => {
-                Some(checker::check_client_order(
-                    model,
-                    &imported.history.operations,
-                    witness.clone(),
-                    self.budget(),
-                ))
+        let (mut decided_by, mut detail, mut is_announced) = Default::default();
+        let decider = self.decider(&imported.clients, lines, *timed);
+        let mut decision = decider.linearizable_by(model, operations, |history| {
+            let Announced { value: found, is_printed } = self.search(model, source, history, size, &open);
+            if found.verdict.is_linearizable() {
+                tell(&Message::Reached(Stage::Checking));
+                open.take();
             }
-            _ => None,
-        };
-        refined.restore(&mut imported.history.operations);
-        let decided_by = decided_by(&found);
-        let remark = match decided_by.values().sum() {
-            keys @ 2_usize.. if found.verdict.is_linearizable() && !self.is_verbose => {
-                format!(", {keys} keys")
-            }
-            _ => self.if_verbose(format!(", {found}")),
-        };
-        let result = match found.verdict {
-            checker::Verdict::Linearizable { witness, .. } => {
-                match in_client_order {
-                    Some(checker::Verdict::Linearizable { witness }) => FileResult {
-                        keeps_client_order: true,
-                        ..FileResult::holds(file, Level::Linearizable, witness)
-                    },
-                    Some(checker::Verdict::NotLinearizable(found)) => {
-                        return against_client_order(model, file, imported, *found);
-                    }
-                    Some(checker::Verdict::Undecided { explored, why }) => {
-                        let remarks = vec!["times are equal, so an order that keeps that of each client had to be searched for".to_owned()];
-                        return FileResult {
-                            remarks,
-                            ..FileResult::stopped(file, Level::Linearizable, why, explored)
-                        };
-                    }
-                    None => FileResult::holds(file, Level::Linearizable, witness),
+            (decided_by, is_announced) = (algorithms(&found), is_printed);
+            detail = match found.decided_by.values().sum() {
+                keys @ 2_usize.. if found.verdict.is_linearizable() && !self.is_verbose => {
+                    format!(", {keys} keys")
                 }
-            }
-            checker::Verdict::NotLinearizable(counterexample) => {
-                self.not_linearizable(model, file, imported, counterexample)
-            }
-            checker::Verdict::Undecided { explored, why, .. } => {
-                let mut result = FileResult::stopped(file, Level::Linearizable, why, explored);
-                if let Some(keys) = open.take() {
-                    keys.add_to(&mut result);
-                    let history = &imported.history.operations;
-                    result.remarks.extend(hints::easier(model, history, result.key.as_deref()));
-                }
-                result
-            }
-        };
-        FileResult { remark, decided_by, is_announced: is_printed, ..result }
-    }
-
-    fn not_linearizable(
-        &self,
-        model: &AnyModel,
-        file: &str,
-        imported: &File<AnyModel>,
-        counterexample: Box<checker::Counterexample>,
-    ) -> FileResult {
-        let recorded = &imported.history;
-        let history = &recorded.operations;
-        let clock = if recorded.timed { Clock::Nanoseconds } else { Clock::Events };
-        let explainer = Explainer::new(model, history).clock(clock).clients(imported.clients.clone());
-        let sentence = explainer.explain(&counterexample);
-        FileResult {
-            drawing: Some(explainer.draw(&counterexample, WIDTH)),
-            lost_writes: checker::describe_lost_writes(model, history, counterexample.culprit),
-            counterexample: Some(counterexample.clone()),
-            entries: IndexedOp::all_of(model, if self.has_final_reads { history } else { &[] }),
-            key: counterexample.key,
-            minimal: Some(counterexample.minimal),
-            lines: counterexample.operations.iter().map(|index| recorded.lines[*index]).collect(),
-            contradiction: counterexample.operations,
-            order: counterexample.explained,
-            ..FileResult::violated(file, Level::Linearizable, sentence)
+                _ => self.if_verbose(format!(", {found}")),
+            };
+            found.verdict
+        });
+        if decision.conclusion == Conclusion::Violated && decision.counterexample.is_none() {
+            // Only the further search for the order of each client has found it.
+            decided_by = BTreeMap::from([(checker::Path::Search.to_string(), 1)]);
+        } else {
+            decision.detail = detail;
         }
+        let mut result = FileResult {
+            decided_by,
+            is_announced,
+            ..FileResult::of(source.name(), Level::Linearizable, decision)
+        };
+        if let Some(keys) = open.take().filter(|_| result.conclusion == Conclusion::Undecided) {
+            keys.add_to(&mut result);
+            let easier = hints::easier(model, operations, result.key.as_deref());
+            result.remarks.extend(easier);
+        }
+        result
     }
 
     fn if_verbose(&self, text: String) -> String {
@@ -339,34 +286,6 @@ impl CheckSpec {
     }
 }
 
-/// Returns the violation of a history that only equal times make look linearizable.
-fn against_client_order<M: Lines>(
-    model: &M,
-    file: &str,
-    imported: &File<M>,
-    found: checker::Counterexample,
-) -> FileResult {
-    let recorded = &imported.history;
-    let explainer = Explainer::new(model, &recorded.operations).clients(imported.clients.clone());
-    let lines: Vec<u64> = found.operations.iter().map(|index| recorded.lines[*index]).collect();
-    let names = found.operations.iter().zip(&lines).take(NAMED);
-    let names: Vec<String> = names.map(|(index, line)| with_line(explainer.name(*index), *line)).collect();
-    let more = if lines.len() > NAMED { " and more" } else { "" };
-    let sentence = format!(
-        "these operations contradict the order in which their clients called them: {}{more}",
-        names.join(", ")
-    );
-    FileResult {
-        decided_by: BTreeMap::from([(checker::Path::Search.to_string(), 1)]),
-        key: found.key,
-        minimal: Some(found.minimal),
-        lines,
-        contradiction: found.operations,
-        order: found.explained,
-        ..FileResult::violated(file, Level::Linearizable, sentence)
-    }
-}
-
 /// Explains why there is nothing to check: a verdict would hide that nothing was recorded.
 fn nothing(format: Format) -> String {
     let what = match format {
@@ -376,54 +295,9 @@ fn nothing(format: Format) -> String {
     format!("expected {what}; there is no operation in it")
 }
 
-fn decided_by(found: &CheckResult) -> BTreeMap<String, usize> {
+fn algorithms(found: &CheckResult) -> BTreeMap<String, usize> {
     match found.refuted_by {
         Some(path) => BTreeMap::from([(path.to_string(), 1)]),
         None => found.decided_by.iter().map(|(path, keys)| (path.to_string(), *keys)).collect_by_insert(),
-    }
-}
-
-fn sequential(
-    model: &AnyModel,
-    file: &str,
-    imported: &File<AnyModel>,
-    mut budget: Budget,
-    memory: Option<u64>,
-) -> FileResult {
-    let recorded = &imported.history;
-    let history = &recorded.operations;
-    if memory.is_none() {
-        budget.memo = usize::try_from(MEMORY / Budget::ENTRY).unwrap_or(usize::MAX);
-    }
-    match consistency::sequential(model, history, budget) {
-        consistency::Verdict::Holds { order } => FileResult::holds(file, Level::Sequential, order),
-        consistency::Verdict::Violated { explained, waiting } => {
-            report_violation(model, None);
-            let explainer = Explainer::new(model, history).clients(imported.clients.clone());
-            let next = waiting.iter().take(3);
-            let next = next.map(|index| with_line(explainer.name(*index), recorded.lines[*index]));
-            let next = next.collect::<Vec<_>>().join(" or ");
-            let more = match waiting.len().saturating_sub(3) {
-                0 => String::new(),
-                more => format!(" or {more} more"),
-            };
-            let sentence = format!(
-                "no order explains all operations and keeps the order of each client\n\
-                 Longest consistent prefix: {}. It cannot continue with {next}{more}.",
-                count("operation", explained.len(), 0)
-            );
-            FileResult {
-                order: explained,
-                focus: waiting,
-                ..FileResult::violated(file, Level::Sequential, sentence)
-            }
-        }
-        consistency::Verdict::Undecided { why: Why::Overlapping { operations }, .. } => {
-            let lines = operations.map(|index| recorded.lines[index]);
-            FileResult::undecided(file, Level::Sequential, sessions::overlapping(lines))
-        }
-        consistency::Verdict::Undecided { explored, why } => {
-            FileResult::stopped(file, Level::Sequential, why, explored)
-        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use stormglass_checker::decide::{DescribedAnomaly, in_words};
 use stormglass_checker::format::Imported;
 use stormglass_checker::format::events::NemesisEvent;
 use stormglass_checker::format::fields::Lines;
@@ -12,7 +13,6 @@ use stormglass_harness::internal::{HistoryPage, Operation, circle, cut, printabl
 use super::Level;
 use super::objects::File;
 use super::result::{FileResult, Outcome};
-use super::transactions::in_words;
 use super::{CheckSpec, Verdict};
 
 /// Converts a history file's operations to the form that the HTML report draws.
@@ -199,7 +199,7 @@ impl Page {
 /// Returns the result in words, the most important line first.
 fn sentences(result: &FileResult) -> Vec<String> {
     if !result.anomalies.is_empty() {
-        let sentence = |anomaly: &super::result::Anomaly| match &anomaly.cycle[..] {
+        let sentence = |anomaly: &DescribedAnomaly| match &anomaly.cycle[..] {
             [] => format!("{}: {}", anomaly.name, anomaly.sentence),
             cycle => {
                 let names: Vec<String> = cycle.iter().map(|edge| format!("T{}", edge.from)).collect();

@@ -1,18 +1,19 @@
 //! The result of checking one file, as text and as JSON.
 
 use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
 
 use owo_colors::OwoColorize;
 use serde::{Deserialize, Serialize};
-use stormglass_checker::{Counterexample, Why};
+use stormglass_checker::decide::{Conclusion, Decision};
 use stormglass_harness::internal::{Remark, history, wrapped};
 
 use super::Level;
 use super::objects::WIDTH;
-use super::{AnomalyClass, USAGE, Verdict, printable};
+use super::{USAGE, Verdict, printable};
 
 /// The verdict on one file.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub(super) struct FileResult {
     pub(super) file: String,
     /// The files of a joined history.
@@ -39,57 +40,18 @@ pub(super) struct FileResult {
     /// The counts in the headline.
     #[serde(skip)]
     pub(super) remark: String,
-    /// Violated: what is wrong, in words. Undecided: what ran out. Unreadable: what was expected.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) sentence: Option<String>,
-    /// What the user should know about how the file was read, and what might explain a violation.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) remarks: Vec<String>,
+    /// Operations are counted from 0: in JSON lines in the order of the file, in events in the order of their calls.
+    #[serde(flatten)]
+    pub(super) decision: Decision,
     /// Why the history could not have shown a violation. Simulated runs have rules of their own for that.
     #[serde(skip)]
     pub(super) missing_evidence: Option<String>,
     /// The outcomes at each address of a recording.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) addresses: Vec<super::recording::Outcomes>,
-    /// The key whose operations are wrong, or too hard to check.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) key: Option<String>,
-    /// The smallest part that is still wrong. Operations are counted from 0: in JSON lines in the order of
-    /// the file, in events in the order of their calls.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) contradiction: Vec<usize>,
-    /// The lines of the file, from 1, on which the operations of `contradiction` begin.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) lines: Vec<u64>,
-    /// Whether every operation of `contradiction` is known to be needed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) minimal: Option<bool>,
-    /// The number of instants at which several clients received replies and called again, so that their order
-    /// is unknown.
-    #[serde(skip_serializing_if = "is_zero")]
-    pub(super) coarse_instants: usize,
-    /// Whether `order` keeps the order of each client at those instants, too.
-    #[serde(skip)]
-    pub(super) keeps_client_order: bool,
-    /// The anomalies of transactions, most severe first.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) anomalies: Vec<Anomaly>,
     /// The workload, and what its check found.
     #[serde(flatten)]
     pub(super) summary: Option<super::workloads::Summary>,
-    /// An order that explains the history, or the longest prefix that can be explained.
-    pub(super) order: Vec<usize>,
-    /// The operations that the HTML report shows first if there is no set of conflicting
-    /// operations, or in place of a large one that is not minimal.
-    #[serde(skip)]
-    pub(super) focus: Vec<usize>,
-    /// The classes of the violations found, most serious first. Only some checks classify
-    /// violations.
-    #[serde(skip)]
-    pub(super) classes: Vec<AnomalyClass>,
-    /// The anomalies that the workload allows.
-    #[serde(skip)]
-    pub(super) allowed: Vec<history::FoundAnomaly>,
     /// Of a history that Stormglass has recorded: the signatures of its failures, as a run would have them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) signatures: Vec<String>,
@@ -99,15 +61,6 @@ pub(super) struct FileResult {
     /// The model or workload, if the file names one.
     #[serde(skip)]
     pub(super) stored_subject: Option<String>,
-    /// The option whose limit has ended the search.
-    #[serde(skip)]
-    pub(super) limit: Option<&'static str>,
-    /// The evidence that the history is not linearizable.
-    #[serde(skip)]
-    pub(super) counterexample: Option<Box<Counterexample>>,
-    /// A line of text that lists the lost writes in the counterexample.
-    #[serde(skip)]
-    pub(super) lost_writes: Option<String>,
     /// The content of the HTML report, if one is wanted.
     #[serde(skip)]
     pub(super) page: Option<super::page::Page>,
@@ -119,34 +72,25 @@ pub(super) struct FileResult {
     pub(super) adjective: &'static str,
 }
 
-/// An anomaly of transactions.
-#[derive(Serialize)]
-pub(super) struct Anomaly {
-    pub(super) name: String,
-    pub(super) sentence: String,
-    /// The transactions that take part, counted as in `contradiction`, and the lines on which they begin.
-    pub(super) transactions: Vec<usize>,
-    pub(super) lines: Vec<u64>,
-    /// The cycle, in which each edge begins where the one before ended; empty if the anomaly is not a cycle.
-    pub(super) cycle: Vec<Edge>,
+impl Deref for FileResult {
+    type Target = Decision;
+
+    fn deref(&self) -> &Decision {
+        &self.decision
+    }
 }
 
-/// The reason why one transaction stands before another.
-#[derive(Serialize)]
-pub(super) struct Edge {
-    pub(super) from: usize,
-    pub(super) to: usize,
-    /// `ww`, `wr`, `rw`, `process` or `realtime`.
-    pub(super) dependency: &'static str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) key: Option<String>,
-    pub(super) sentence: String,
+impl DerefMut for FileResult {
+    fn deref_mut(&mut self) -> &mut Decision {
+        &mut self.decision
+    }
 }
 
 /// The contribution of one file to the exit code. The greatest decides.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Outcome {
     Checked(Verdict),
+    #[default]
     Unreadable,
 }
 
@@ -165,30 +109,31 @@ fn is_zero(count: &usize) -> bool {
 }
 
 impl FileResult {
-    pub(super) fn holds(file: &str, level: Level, order: Vec<usize>) -> Self {
-        let verdict = if level == Level::Linearizable { "linearizable" } else { "holds" };
-        Self { order, ..Self::new(file, level, verdict, Outcome::Checked(Verdict::Holds)) }
+    pub(super) fn of(file: &str, level: Level, decision: Decision) -> Self {
+        let (verdict, outcome) = match (decision.conclusion, level) {
+            (Conclusion::Holds, Level::Linearizable) => ("linearizable", Verdict::Holds),
+            (Conclusion::Holds, _) => ("holds", Verdict::Holds),
+            (Conclusion::Violated, Level::Linearizable) => ("not_linearizable", Verdict::Safety),
+            (Conclusion::Violated, _) => ("violated", Verdict::Safety),
+            (Conclusion::Undecided, _) => ("undecided", Verdict::Undecided),
+        };
+        Self {
+            file: file.to_owned(),
+            verdict,
+            level: level.name(),
+            decision,
+            outcome: Outcome::Checked(outcome),
+            adjective: level.adjective(),
+            ..Self::default()
+        }
     }
 
     pub(super) fn violated(file: &str, level: Level, sentence: String) -> Self {
-        let verdict = if level == Level::Linearizable { "not_linearizable" } else { "violated" };
-        let sentence = Some(sentence);
-        Self { sentence, ..Self::new(file, level, verdict, Outcome::Checked(Verdict::Safety)) }
+        Self::of(file, level, Decision::violated(sentence))
     }
 
     pub(super) fn undecided(file: &str, level: Level, why: String) -> Self {
-        let outcome = Outcome::Checked(Verdict::Undecided);
-        Self { sentence: Some(why), ..Self::new(file, level, "undecided", outcome) }
-    }
-
-    /// Returns the result of a search that has ended without a verdict.
-    pub(super) fn stopped(file: &str, level: Level, why: Why, explored: u64) -> Self {
-        let limit = match why {
-            Why::States => Some("budget"),
-            Why::Memo => Some("memory"),
-            _ => None,
-        };
-        Self { limit, ..Self::undecided(file, level, why.after(explored)) }
+        Self::of(file, level, Decision::undecided(why))
     }
 
     /// Returns the result of a history in which no `unit`, such as an operation, has succeeded.
@@ -197,48 +142,12 @@ impl FileResult {
     }
 
     pub(super) fn unreadable(file: &str, level: Level, error: String) -> Self {
-        Self { sentence: Some(error), ..Self::new(file, level, "unreadable", Outcome::Unreadable) }
+        Self { verdict: "unreadable", outcome: Outcome::Unreadable, ..Self::undecided(file, level, error) }
     }
 
-    fn new(file: &str, level: Level, verdict: &'static str, outcome: Outcome) -> Self {
-        Self {
-            file: file.to_owned(),
-            joined: Vec::new(),
-            is_announced: false,
-            verdict,
-            level: level.name(),
-            format: None,
-            operations: 0,
-            unknown_outcomes: 0,
-            decided_by: BTreeMap::new(),
-            remark: String::new(),
-            sentence: None,
-            remarks: Vec::new(),
-            missing_evidence: None,
-            addresses: Vec::new(),
-            key: None,
-            contradiction: Vec::new(),
-            lines: Vec::new(),
-            minimal: None,
-            coarse_instants: 0,
-            keeps_client_order: false,
-            anomalies: Vec::new(),
-            summary: None,
-            order: Vec::new(),
-            focus: Vec::new(),
-            classes: Vec::new(),
-            allowed: Vec::new(),
-            signatures: Vec::new(),
-            entries: Vec::new(),
-            stored_subject: None,
-            limit: None,
-            counterexample: None,
-            lost_writes: None,
-            page: None,
-            drawing: None,
-            outcome,
-            adjective: level.adjective(),
-        }
+    pub(super) fn with_remarks(mut self, remarks: impl IntoIterator<Item = String>) -> Self {
+        self.remarks.extend(remarks);
+        self
     }
 
     /// Turns the pass of a history that could not have failed into an undecided result.
@@ -250,8 +159,8 @@ impl FileResult {
     }
 
     /// Warns that times were too coarse. That can hide a violation, and never causes one.
-    pub(super) fn warn_of_coarse_times(&mut self, instants: usize) {
-        self.coarse_instants = instants;
+    pub(super) fn warn_of_coarse_times(&mut self) {
+        let instants = self.coarse_instants;
         if instants > 0 && self.outcome == Outcome::Checked(Verdict::Holds) {
             let times = if instants == 1 { "1 instant".to_owned() } else { format!("{instants} instants") };
             let consequence = match self.keeps_client_order {
@@ -259,18 +168,6 @@ impl FileResult {
                 false => "a violation there may be missed",
             };
             self.sentence = Some(Remark::CoarseTimes { instants: &times, consequence }.to_string());
-        }
-    }
-
-    /// Returns the operations that reports mark as contradicting each other.
-    pub(super) fn named_operations(&self) -> Vec<usize> {
-        match self.anomalies.first() {
-            Some(anomaly) => anomaly.transactions.clone(),
-            None if self.minimal == Some(false) && !self.focus.is_empty() => self.focus.clone(),
-            None if self.contradiction.is_empty() && self.outcome == Outcome::Checked(Verdict::Safety) => {
-                self.focus.clone()
-            }
-            None => self.contradiction.clone(),
         }
     }
 
@@ -333,13 +230,4 @@ fn indented(text: &str) -> String {
     // A parenthesis such as "(line 3)" stays with what it describes. A printable text has no control character.
     let text = wrapped(&printable(text).replace(" (", "\u{1}("), 2).replace('\u{1}', " ");
     text.trim_end_matches('\n').to_owned()
-}
-
-/// Returns a number of things with its unit: "1 operation", "7 transactions, 2 of unknown outcome".
-pub(super) fn count(unit: &str, count: usize, unknown: usize) -> String {
-    let plural = if count == 1 { "" } else { "s" };
-    match unknown {
-        0 => format!("{count} {unit}{plural}"),
-        unknown => format!("{count} {unit}{plural}, {unknown} of unknown outcome"),
-    }
 }

@@ -4,11 +4,10 @@ use stormglass_checker::format::Format;
 use stormglass_checker::format::fields::Expected;
 use stormglass_checker::workloads::{self, Operation};
 use stormglass_checker::{ClientNames, Model};
-use stormglass_harness::internal::Contradiction;
-use stormglass_harness::internal::history::{CheckRules, CheckVerdict, Decision, line};
+use stormglass_harness::internal::history::{CheckRules, Checked, line};
 
 use super::workloads::line_of;
-use super::{CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict, page};
+use super::{CheckError, CheckSpec, FileResult, Level, Source, Test, page};
 
 impl CheckSpec {
     /// Runs the checker on the history of a simulated run. An error quotes the operation that is not valid.
@@ -17,8 +16,14 @@ impl CheckSpec {
         rules: &CheckRules,
         history: &[Operation],
         clients: &ClientNames,
-    ) -> Result<Decision, String> {
-        self.check_operations(rules, history, clients).map(|mut result| result.decision()).map_err(|error| {
+    ) -> Result<Checked, String> {
+        let checked = |mut result: FileResult| {
+            if let Some((key, sentence)) = result.decision.limit.zip(result.decision.sentence.as_mut()) {
+                *sentence += &format!(". Raise `{key}` in [check].");
+            }
+            Checked { decision: result.decision, entries: result.entries }
+        };
+        self.check_operations(None, rules, history, clients).map(checked).map_err(|error| {
             let CheckError::Invalid { line, .. } = error else { return error.to_string() };
             let operation = history.get((line as usize).wrapping_sub(1));
             let quoted =
@@ -27,16 +32,23 @@ impl CheckSpec {
         })
     }
 
+    /// Checks the operations of a run, or those of a recording or an export in `file`.
     pub(super) fn check_operations(
         &self,
+        file: Option<&str>,
         rules: &CheckRules,
         history: &[Operation],
         clients: &ClientNames,
     ) -> Result<FileResult, CheckError> {
-        let object = |operation| line::object(operation, clients, rules);
+        let object = |operation: &Operation| line::object(operation, clients, rules);
         let Some(workload) = self.own_workload() else {
-            return self
-                .check_source(Source::Run(&|| history.iter().map(object).collect()), &Test::default());
+            let source = Source::Recorded { file, history, object: &object };
+            return self.check_source(source, &Test::default()).map_err(|error| match error {
+                CheckError::Invalid { line: number @ 1.., why } => {
+                    CheckError::Invalid { line: line_of(history, number as usize - 1), why }
+                }
+                error => error,
+            });
         };
         let options = self.options();
         let mut strict = Vec::new();
@@ -70,29 +82,5 @@ impl CheckSpec {
         let object = line::object(operation, &ClientNames::default(), rules);
         let operation = self.options().read_object(&model.decoder(), object)?;
         Ok(operation.map(|operation| model.describe(&operation.input, operation.output()).to_string()))
-    }
-}
-
-impl FileResult {
-    pub(super) fn decision(&mut self) -> Decision {
-        let sentence = Vec::from_iter(self.lost_writes.iter().chain(&self.sentence).cloned()).join("\n");
-        let advice = self.limit.map(|key| format!(". Raise `{key}` in [check].")).unwrap_or_default();
-        Decision {
-            conclusion: match self.outcome {
-                Outcome::Checked(Verdict::Holds) => CheckVerdict::Holds,
-                Outcome::Checked(Verdict::Safety) => CheckVerdict::Violated(sentence),
-                _ => CheckVerdict::Undecided(sentence + &advice),
-            },
-            classes: self.classes.clone(),
-            allowed: self.allowed.clone(),
-            remarks: self.remarks.clone(),
-            contradiction: Contradiction {
-                operations: self.named_operations(),
-                order: self.order.clone(),
-                culprit: self.counterexample.as_ref().map(|found| found.culprit),
-                ..Contradiction::default()
-            },
-            entries: std::mem::take(&mut self.entries),
-        }
     }
 }

@@ -5,19 +5,17 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::num::NonZero;
 
+use stormglass_checker::decide::NO_LINE;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::{Error, Imported, Options};
-use stormglass_checker::workloads::Recorded;
-
-/// The placeholder line number for an operation that was not read from a file.
-pub(super) const NO_LINE: u64 = 0;
+use stormglass_checker::workloads::{Operation, Recorded};
 
 #[derive(Clone, Copy)]
 pub(super) enum Source<'a> {
     /// A file or a stream, which can be read once.
     Opened { name: &'a str, input: &'a Cell<Option<Box<dyn BufRead>>> },
-    /// The operations that Stormglass has recorded, each with the fields of a JSON line.
-    Run(&'a dyn Fn() -> Vec<Value>),
+    /// The operations that Stormglass has recorded, in a simulated run or in a `file`. `object` gives the fields of a line.
+    Recorded { file: Option<&'a str>, history: &'a [Operation], object: &'a dyn Fn(&Operation) -> Value },
 }
 
 /// What an opened [`Source`] has.
@@ -31,7 +29,7 @@ impl<'a> Source<'a> {
     pub(super) fn name(self) -> &'a str {
         match self {
             Source::Opened { name, .. } => name,
-            Source::Run(_) => "history",
+            Source::Recorded { file, .. } => file.unwrap_or("history"),
         }
     }
 
@@ -40,7 +38,9 @@ impl<'a> Source<'a> {
             Source::Opened { input, .. } => {
                 Content::Text(input.take().expect("a check reads its history once"))
             }
-            Source::Run(objects) => Content::Objects(objects()),
+            Source::Recorded { history, object, .. } => {
+                Content::Objects(history.iter().map(object).collect())
+            }
         }
     }
 
@@ -56,16 +56,18 @@ impl<'a> Source<'a> {
     /// campaign's parallel runs already use all cores.
     pub(super) fn threads(self) -> usize {
         match self {
-            Source::Run(_) => 1,
-            Source::Opened { .. } if super::supervisor::has_little_address_space() => 1,
-            Source::Opened { .. } => std::thread::available_parallelism().map_or(1, NonZero::get),
+            Source::Recorded { file: None, .. } => 1,
+            _ if super::supervisor::has_little_address_space() => 1,
+            _ => std::thread::available_parallelism().map_or(1, NonZero::get),
         }
     }
 
-    /// Clears the line numbers if the user has no file in which to look them up.
-    pub(super) fn hide_lines<'l>(self, lines: impl IntoIterator<Item = &'l mut u64>) {
-        if let Source::Run(_) = self {
-            lines.into_iter().for_each(|line| *line = NO_LINE);
+    /// Replaces the numbers of recorded operations, which count from 1, with the lines of their file.
+    pub(super) fn locate(self, lines: &mut [u64]) {
+        if let Source::Recorded { file, history, .. } = self {
+            lines
+                .iter_mut()
+                .for_each(|line| *line = file.map_or(NO_LINE, |_| history[*line as usize - 1].line));
         }
     }
 }
@@ -81,9 +83,4 @@ pub(super) fn open_argument(file: &str) -> io::Result<Box<dyn BufRead>> {
         super::STDIN => Box::new(io::stdin().lock()),
         path => Box::new(BufReader::with_capacity(1 << 18, File::open(path)?)),
     })
-}
-
-/// Adds the line number to the description of an operation, if it has one.
-pub(super) fn with_line(operation: String, line: u64) -> String {
-    if line == NO_LINE { operation } else { format!("{operation} (line {line})") }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use stormglass_checker::decide::Decider;
 use stormglass_checker::format::{self, Format, Options};
 use stormglass_checker::{Budget, ClientNames};
 use stormglass_harness::internal::history::{CheckRules, Producer};
@@ -16,6 +17,9 @@ use super::subject::Subject;
 use super::supervisor::{Message, tell};
 use super::workloads::RuleFlags;
 use super::{AnyModel, CheckError, FileResult, Level, ModelName, Source, SpecError, Test};
+
+/// The bytes that the search for a sequential order may remember, if `--memory` is not given.
+const SEQUENTIAL_MEMORY: u64 = 1 << 30;
 
 // This struct has no doc comment, because clap would show it as the command's description.
 #[derive(Args, Clone)]
@@ -90,9 +94,6 @@ pub struct CheckSpec {
     /// The format of the history, if it was joined from several files
     #[arg(skip)]
     pub(super) joined_format: Option<Format>,
-    /// The names of numbered clients, from the header of an export
-    #[arg(skip)]
-    pub(super) client_names: ClientNames,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -159,7 +160,6 @@ impl CheckSpec {
             is_verbose: false,
             has_final_reads: true,
             joined_format: None,
-            client_names: ClientNames::default(),
         }
     }
 
@@ -278,13 +278,6 @@ impl CheckSpec {
         tell(&Message::Read(HistorySize { level, operations, unknown_outcomes, text: text.to_owned() }));
     }
 
-    /// Names the clients of a history whose lines only number them.
-    pub(super) fn name_clients(&self, clients: &mut ClientNames) {
-        if clients.is_empty() {
-            clients.clone_from(&self.client_names);
-        }
-    }
-
     pub(super) fn options(&self) -> Options {
         let mut options = Options::default();
         options.format = self.joined_format.or(self.format.format());
@@ -299,10 +292,20 @@ impl CheckSpec {
         options
     }
 
+    pub(super) fn decider<'a>(
+        &self,
+        clients: &'a ClientNames,
+        lines: &'a [u64],
+        is_timed: bool,
+    ) -> Decider<'a> {
+        Decider { clients, lines, is_timed, budget: self.budget() }
+    }
+
     pub(super) fn budget(&self) -> Budget {
         let mut budget = Budget::default();
         budget.states = self.budget.unwrap_or(budget.states);
-        let entries = self.memory.map(|bytes| usize::try_from(bytes / Budget::ENTRY).unwrap_or(usize::MAX));
+        let memory = self.memory.or((self.level() == Level::Sequential).then_some(SEQUENTIAL_MEMORY));
+        let entries = memory.map(|bytes| usize::try_from(bytes / Budget::ENTRY).unwrap_or(usize::MAX));
         budget.memo = entries.unwrap_or(budget.memo);
         budget
     }

@@ -1,8 +1,9 @@
 //! How far a check has come, and what to tell the user if it stops there.
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::decide::{Decision, count};
 
-use super::result::{FileResult, Outcome, count};
+use super::result::{FileResult, Outcome};
 use super::{Level, Verdict};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -118,11 +119,8 @@ impl PartialResult {
                 });
                 let sentence =
                     format!("{subject} has a violation, but {what} before it was explained. {remedy}");
-                FileResult {
-                    key,
-                    is_announced: self.is_announced,
-                    ..FileResult::violated(file, level, sentence)
-                }
+                let result = FileResult::of(file, level, Decision { key, ..Decision::violated(sentence) });
+                FileResult { is_announced: self.is_announced, ..result }
             }
         };
         if let Some(size) = self.size {

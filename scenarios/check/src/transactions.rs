@@ -1,23 +1,14 @@
-//! Histories of transactions: isolation levels, the anomalies that break them, and the cycles that show them.
+//! Reads histories of transactions, and has their isolation level decided.
 
-use std::collections::BTreeSet;
+use stormglass_checker::decide::count;
+use stormglass_checker::transactions::{self, Keys, Op, Status};
 
-use stormglass_checker::CollectByInsert;
-use stormglass_checker::format::Imported;
-use stormglass_checker::transactions::{
-    self, Dependency, Keys, Op, Recorded, Status, Verdict, Why, check_from,
-};
-
-use super::Level;
 use super::initial_reads::Problem;
-use super::result::{Anomaly, Edge, FileResult, count};
-use super::source::{Content, NO_LINE};
+use super::result::{FileResult, Outcome};
+use super::source::Content;
 use super::stage::Stage;
 use super::supervisor::{Message, tell};
-use super::{AnomalyClass, CheckError, CheckSpec, Source, earlier_values, initial_reads, page};
-
-/// The most micro-operations of a transaction that are shown.
-const MOST: usize = 12;
+use super::{CheckError, CheckSpec, Source, Verdict, earlier_values, initial_reads, page};
 
 impl CheckSpec {
     pub(super) fn transactions(&self, keys: Keys, source: Source<'_>) -> Result<FileResult, CheckError> {
@@ -28,8 +19,7 @@ impl CheckSpec {
             Content::Text(input) => self.options().read_transactions(file, keys, input)?,
             Content::Objects(objects) => self.options().read_transaction_objects(keys, objects)?,
         };
-        self.name_clients(&mut imported.clients);
-        source.hide_lines(&mut imported.history.lines);
+        source.locate(&mut imported.history.lines);
         let history = &mut imported.history.transactions;
         let number = history.len();
         if history.is_empty() {
@@ -53,25 +43,23 @@ impl CheckSpec {
             Err(Problem::Violated(sentence)) => FileResult::violated(file, level, sentence),
             Err(Problem::Unusable(expected)) => return Err(CheckError::Initial(expected)),
             Ok(initial) => {
-                match check_from(&initial, &imported.history.transactions, isolation, self.budget()) {
-                    Verdict::Holds { order } => FileResult::holds(file, level, order),
-                    Verdict::Undecided { why, .. } => {
-                        let limit =
-                            matches!(why, Why::States | Why::RepeatedWrite { .. }).then_some("budget");
-                        FileResult { limit, ..FileResult::undecided(file, level, why.to_string()) }
-                    }
-                    Verdict::Violated { anomalies } => {
-                        tell(&Message::Reached(Stage::Explaining { key: None }));
-                        let mut result = violated(file, level, &anomalies, &imported);
-                        if self.initial.is_none() {
-                            result.remarks.extend(earlier_values::hint(keys, isolation, &imported.history));
-                        }
-                        result
+                let recorded = &imported.history;
+                let decider = self.decider(&imported.clients, &recorded.lines, recorded.timed);
+                let mut result = FileResult::of(
+                    file,
+                    level,
+                    decider.transactions(&initial, &recorded.transactions, isolation),
+                );
+                if result.outcome == Outcome::Checked(Verdict::Safety) {
+                    tell(&Message::Reached(Stage::Explaining { key: None }));
+                    if self.initial.is_none() {
+                        result.remarks.extend(earlier_values::hint(keys, isolation, recorded));
                     }
                 }
+                result
             }
         };
-        result.remark = format!("{size}{}", result.remark);
+        result.remark = format!("{size}{}", result.detail);
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
         result.missing_evidence = missing_evidence.map(str::to_owned);
@@ -100,104 +88,4 @@ fn missing_evidence(history: &[transactions::Transaction]) -> Option<&'static st
     } else {
         (!written.is_empty()).then_some(super::weakness::KEYS_UNREAD)
     }
-}
-
-fn violated(
-    file: &str,
-    level: Level,
-    anomalies: &[transactions::Anomaly],
-    imported: &Imported<Recorded>,
-) -> FileResult {
-    let classes = anomalies.iter().map(|anomaly| AnomalyClass::Isolation(anomaly.phenomenon)).collect();
-    let names: Vec<String> = anomalies.iter().map(transactions::Anomaly::name).collect();
-    let anomalies: Vec<Anomaly> = anomalies.iter().map(|anomaly| described(anomaly, imported)).collect();
-    let sentence = sentence(&anomalies, imported);
-    let remark = format!(", {}", names.join(", "));
-    FileResult { anomalies, remark, classes, ..FileResult::violated(file, level, sentence) }
-}
-
-fn described(anomaly: &transactions::Anomaly, imported: &Imported<Recorded>) -> Anomaly {
-    let recorded = &imported.history;
-    let edges = anomaly.cycle.iter().map(|step| Edge {
-        from: step.from,
-        to: step.to,
-        dependency: match step.dependency {
-            Dependency::WriteWrite => "ww",
-            Dependency::WriteRead => "wr",
-            Dependency::ReadWrite => "rw",
-            Dependency::Process => "process",
-            Dependency::RealTime => "realtime",
-        },
-        key: step.key.as_ref().map(ToString::to_string),
-        sentence: match step.dependency {
-            // Describe this dependency here to show the client's name. The checker crate knows only
-            // its number.
-            Dependency::Process => {
-                let client = imported.clients.show(recorded.transactions[step.from].client);
-                format!("{client} ran T{} before T{}", step.from, step.to)
-            }
-            Dependency::RealTime if !recorded.timed => {
-                format!("T{} returned before T{} began", step.from, step.to)
-            }
-            _ => step.sentence.clone(),
-        },
-    });
-    let cycle: Vec<Edge> = edges.collect();
-    let reasons: Vec<&str> = cycle.iter().map(|edge| edge.sentence.as_str()).collect();
-    Anomaly {
-        name: anomaly.name(),
-        sentence: if cycle.is_empty() { anomaly.sentence.clone() } else { reasons.join("; ") },
-        lines: anomaly.transactions.iter().map(|txn| recorded.lines[*txn]).collect(),
-        transactions: anomaly.transactions.clone(),
-        cycle,
-    }
-}
-
-/// Describes each anomaly, a cycle edge by edge, and then the transactions that take part.
-fn sentence(anomalies: &[Anomaly], imported: &Imported<Recorded>) -> String {
-    let mut lines = Vec::new();
-    for anomaly in anomalies {
-        match &anomaly.cycle[..] {
-            [] => lines.push(format!("{}: {}", anomaly.name, anomaly.sentence)),
-            cycle => {
-                lines.push(format!(
-                    "{}: each transaction must come before the next, and the last before the first",
-                    anomaly.name
-                ));
-                lines.extend(cycle.iter().map(|step| {
-                    format!("  T{} -> T{}  {:<8}  {}", step.from, step.to, step.dependency, step.sentence)
-                }));
-            }
-        }
-    }
-    lines.push("where".to_owned());
-    let involved: BTreeSet<usize> =
-        anomalies.iter().flat_map(|anomaly| anomaly.transactions.iter().copied()).collect_by_insert();
-    lines.extend(involved.into_iter().map(|txn| transaction(txn, imported)));
-    lines.join("\n")
-}
-
-/// Returns a transaction in words: "  T3 is line 7: c1 read x = [1 2], appended 3 to x"
-fn transaction(txn: usize, imported: &Imported<Recorded>) -> String {
-    let transaction = &imported.history.transactions[txn];
-    let location = match imported.history.lines[txn] {
-        NO_LINE => String::new(),
-        line => format!(" is line {line}"),
-    };
-    let client = imported.clients.show(transaction.client);
-    format!("  T{txn}{location}: {client} {}", in_words(transaction))
-}
-
-/// Returns what a transaction did: "read x = [1 2], appended 3 to x".
-pub(super) fn in_words(transaction: &transactions::Transaction) -> String {
-    let mut ops: Vec<String> = transaction.ops.iter().take(MOST).map(ToString::to_string).collect();
-    if transaction.ops.len() > MOST {
-        ops.push(format!("{} more", transaction.ops.len() - MOST));
-    }
-    let ended = match transaction.status {
-        Status::Ok => "",
-        Status::Fail => "; it aborted",
-        Status::Unknown => "; its outcome is unknown",
-    };
-    format!("{}{ended}", ops.join(", "))
 }

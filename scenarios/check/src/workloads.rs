@@ -4,21 +4,19 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
+use stormglass_checker::decide::{Conclusion, NO_LINE, count};
 use stormglass_checker::format::value::Value;
 use stormglass_checker::workloads::{
     self, Anomaly, Kind, Malformed, Outcome, Report, Settings, Verdict, Workload,
 };
 use stormglass_checker::{ClientNames, Sort};
 use stormglass_harness::internal::Remark;
-use stormglass_harness::internal::history::{
-    CheckVerdict, Decision, Producer, ScanRule, describe_anomaly, observes,
-};
+use stormglass_harness::internal::history::{Producer, ScanRule, observes};
 
 use super::Level;
 use super::help::RULES;
 use super::initial::Initial;
-use super::result::{FileResult, count};
-use super::source::NO_LINE;
+use super::result::FileResult;
 use super::store::Test;
 use super::{BuiltIn, CheckError, CheckSpec, Source, SpecError, page};
 
@@ -135,7 +133,8 @@ impl CheckSpec {
         let is_timed = imported.history.timed;
         let mut result = self.check_workload(workload, history, &imported.clients, is_timed, test)?;
         result.file = file.to_owned();
-        result.remarks.extend(self.rules(Producer::File).beyond_jepsen(&result.classes));
+        let advice = self.rules(Producer::File).beyond_jepsen(&result);
+        result.remarks.extend(advice);
         result.remarks.extend_from_slice(&imported.remarks);
         result.format = Some(imported.history.format.to_string());
         let drawn = self.wants_page.then(|| page::of_workload(history, &imported.clients));
@@ -178,7 +177,6 @@ impl CheckSpec {
             let hint = "the run has only a log; if it was interrupted, its final reads are missing";
             result.remarks.push(hint.to_owned());
         }
-        result.remarks.extend(report.remarks);
         Ok(result)
     }
 
@@ -220,18 +218,8 @@ fn unknown_outcomes(history: &[workloads::Operation]) -> usize {
 }
 
 fn result(workload: Workload, report: &Report, history: &[workloads::Operation]) -> FileResult {
-    let Decision { conclusion, classes, allowed, contradiction, .. } = Decision::of_workload(report);
     let lines =
         |operations: &[usize]| operations.iter().map(|index| history[*index].line).collect::<Vec<_>>();
-    let (file, level) = ("", Level::Linearizable);
-    let result = match conclusion {
-        CheckVerdict::Holds => FileResult { verdict: "holds", ..FileResult::holds(file, level, Vec::new()) },
-        CheckVerdict::Undecided(why) => FileResult::undecided(file, level, why),
-        CheckVerdict::Violated(why) => {
-            FileResult { verdict: "violated", ..FileResult::violated(file, level, why) }
-        }
-        CheckVerdict::Failed(_) => unreachable!("a workload's report has no failure of its own"),
-    };
     let finding = |anomaly: &Anomaly| Finding {
         name: anomaly.kind.name(),
         allowed: !anomaly.is_violation,
@@ -242,33 +230,34 @@ fn result(workload: Workload, report: &Report, history: &[workloads::Operation])
     };
     let unknown = unknown_outcomes(history);
     let counts: String = report.counts.iter().map(|(name, count)| format!(", {name}: {count}")).collect();
-    let contradiction = contradiction.operations;
     let tolerated =
         report.anomalies.iter().filter(|anomaly| !anomaly.is_violation && anomaly.kind != Kind::NoRead);
     let no_read = report.anomalies.iter().find(|anomaly| anomaly.kind == Kind::NoRead);
     let has_read = history.iter().any(|operation| operation.answer().is_some() && observes(operation));
     let is_unread = workload == Workload::Kafka && !has_read;
+    let mut decision = report.decision();
+    decision.lines = lines(&decision.contradiction);
+    decision
+        .remarks
+        .splice(0..0, tolerated.map(|it| Remark::AllowedCases { cases: &it.describe() }.to_string()));
     FileResult {
+        verdict: match decision.conclusion {
+            Conclusion::Holds => "holds",
+            Conclusion::Undecided => "undecided",
+            Conclusion::Violated => "violated",
+        },
         adjective: "valid",
         operations: history.len(),
         unknown_outcomes: unknown,
         remark: format!("{}{counts}", count("operation", history.len(), unknown)),
-        remarks: tolerated
-            .map(|anomaly| Remark::AllowedCases { cases: &describe_anomaly(anomaly) }.to_string())
-            .collect(),
         missing_evidence: no_read
             .map(|it| it.sentence.clone())
             .or(is_unread.then(|| super::weakness::NO_READ.to_owned())),
-        allowed,
-        classes,
-        lines: lines(&contradiction),
-        contradiction,
-        focus: report.anomalies.first().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
         summary: Some(Summary {
             counts: report.counts.clone(),
             findings: report.anomalies.iter().map(finding).collect(),
             ..Summary::of(workload)
         }),
-        ..result
+        ..FileResult::of("", Level::Linearizable, decision)
     }
 }

@@ -1,6 +1,7 @@
 //! Lists the workloads that Stormglass can generate and the front ends that support each, so that
 //! tests can cover every combination.
 
+use stormglass_checker::decide::Consistency;
 use stormglass_harness::internal::workloads::generator::OpMix;
 
 use crate::workloads::{Generated, WORKLOADS};
@@ -31,7 +32,9 @@ pub fn generated_workloads() -> Vec<GeneratedWorkload> {
         let mut levels = checker.levels();
         // Offer the levels with session guarantees only for `OpMix::Registers`, because checking them
         // needs registers in which each written value is unique.
-        levels.retain(|level| level.guarantees().is_empty() || mix == OpMix::Registers);
+        levels.retain(|level| {
+            !matches!(level.consistency(), Some(Consistency::Sessions(_))) || mix == OpMix::Registers
+        });
         GeneratedWorkload {
             key: checker.option(),
             name: checker.name(),

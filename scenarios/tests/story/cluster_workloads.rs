@@ -268,8 +268,8 @@ async fn transactions(stage: Stage) {
 
 #[test]
 fn transactions_are_checked_at_their_level() {
-    detects("transactions", "claims-more", 1, "not-isolated");
-    detects("transactions", "no-conflicts", 1, "not-isolated");
+    detects("transactions", "claims-more", 1, "FAILED: the history is not ");
+    detects("transactions", "no-conflicts", 1, "FAILED: the history is not ");
     detects("transactions", "forgets", 1, "lost: ");
 }
 
@@ -305,7 +305,7 @@ async fn stale_replicas(stage: Stage) {
 #[test]
 fn a_weak_level_allows_stale_reads_and_no_more() {
     detects("stale_replicas", "claims-more", 1, "NOT LINEARIZABLE");
-    detects("stale_replicas", "no-wait", 1, "VIOLATED: the history has the consistency level");
+    detects("stale_replicas", "no-wait", 1, "FAILED: the history is not ");
     detects("stale_replicas", "stays-behind", 1, "had been acknowledged");
 }
 

@@ -4,14 +4,14 @@
 //! operation in every position, and it knows nothing about the model that would prune that search. The
 //! explanation then shows the refused operation, and the one after which its output became impossible.
 
+use stormglass_checker::decide::{NAMED, with_line};
 use stormglass_checker::models::Text;
 use stormglass_checker::{Counterexample, Explainer, Model, Next, Seen, Sort};
 
 use super::Program;
 use crate::any_model::{AnyModel, Member};
-use crate::objects::{File, NAMED, WIDTH};
+use crate::objects::{File, WIDTH};
 use crate::result::FileResult;
-use crate::source::with_line;
 
 /// The maximum number of operations whose refusal is explained.
 const MAX_REASONS: usize = 3;
@@ -85,6 +85,7 @@ impl<'a> Replay<'a> {
 impl Program {
     /// Adds the program's reasons to a violation, and narrows the drawing of a large counterexample.
     pub(crate) fn explain(&self, result: &mut FileResult, file: &File<AnyModel>) {
+        let FileResult { decision: result, drawing, .. } = result;
         let model = AnyModel::Program(self.clone());
         let explainer = Explainer::new(&model, &file.history.operations).clients(file.clients.clone());
         let name = |index| with_line(explainer.name(index), file.history.lines[index]);
@@ -116,6 +117,6 @@ impl Program {
         }
         result.focus = turning_point.into_iter().chain([found.culprit]).collect();
         let narrowed = Counterexample { operations: result.focus.clone(), ..found.clone() };
-        result.drawing = Some(explainer.draw(&narrowed, WIDTH));
+        *drawing = Some(explainer.draw(&narrowed, WIDTH));
     }
 }

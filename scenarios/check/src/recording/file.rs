@@ -1,13 +1,13 @@
 //! Recognises recordings and exports, and checks them as their runs were checked.
 
-use std::borrow::Cow;
 use std::cell::Cell;
 use std::io::{BufRead, Cursor, Read};
 
+use stormglass_checker::decide::count;
 use stormglass_checker::workloads::{self, Operation};
 use stormglass_harness::internal::Remark;
 use stormglass_harness::internal::history::{
-    CheckContext, Decision, HistoryNote, Producer, Recorder, check, line,
+    CheckContext, Checked, HistoryNote, Producer, Recorder, check, line,
 };
 use stormglass_harness::internal::{
     CommandError, CommandResult, HISTORY_HEADER, print_json, print_line, printable,
@@ -17,7 +17,6 @@ use super::note::{FORMAT, HEADER, PREFIX};
 use super::verdict::UNFINISHED;
 use super::{End, Recording, Round};
 use crate::failed_write::CommentedFailure;
-use crate::result::count;
 use crate::source::open_argument;
 use crate::workloads::kind;
 use crate::{CheckError, CheckSpec, CheckTable, FileResult, Outcome, Source, Test, Verdict};
@@ -145,8 +144,8 @@ impl CheckSpec {
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
         let result = match recorded {
             Some(1) => self.check_format_1(name, text),
-            Some(FORMAT) => self.check_evidence(name, text),
-            None if exported == Some(HistoryNote::FORMAT) => self.check_export(name, text),
+            Some(FORMAT) => self.check_evidence(name, &text),
+            None if exported == Some(HistoryNote::FORMAT) => self.check_export(name, &text),
             _ => Err(CheckError::Invalid { line: 1, why: "this format needs a later Stormglass".to_owned() }),
         };
         let stored_subject = stored.and_then(|it| it.built_in()).map(|_| self.subject_in_words());
@@ -161,13 +160,6 @@ impl CheckSpec {
         spec
     }
 
-    fn check_text(&self, name: &str, text: String) -> Result<FileResult, CheckError> {
-        self.check_source(
-            Source::Opened { name, input: &Cell::new(Some(Box::new(Cursor::new(text)))) },
-            &Test::default(),
-        )
-    }
-
     /// Checks a recording that has only operations.
     fn check_format_1(&self, name: &str, text: String) -> Result<FileResult, CheckError> {
         let lacks_final_reads =
@@ -176,7 +168,8 @@ impl CheckSpec {
                 let operations = self.options().read_operations(name, input)?.history.operations;
                 !operations.iter().any(|it| it.is_final && it.answer().is_some())
             };
-        let mut result = self.check_text(name, text)?;
+        let input = &Cell::new(Some(Box::new(Cursor::new(text)) as Box<dyn BufRead>));
+        let mut result = self.check_source(Source::Opened { name, input }, &Test::default())?;
         if lacks_final_reads && result.outcome == Outcome::Checked(Verdict::Safety) {
             result = result.overruled(FileResult::undecided(name, self.level(), UNFINISHED.to_owned()));
         }
@@ -186,8 +179,8 @@ impl CheckSpec {
         Ok(result)
     }
 
-    fn check_evidence(&self, name: &str, text: String) -> Result<FileResult, CheckError> {
-        let mut recording = Recording::read(&text)?;
+    fn check_evidence(&self, name: &str, text: &str) -> Result<FileResult, CheckError> {
+        let mut recording = Recording::read(text)?;
         let addresses = recording.outcomes();
         let mut contents = Contents {
             history: Recorder::default(),
@@ -202,7 +195,7 @@ impl CheckSpec {
         let remarks = recording.remarks();
         contents.history.operations = recording.operations;
         contents.history.clients = recording.clients;
-        let mut result = self.allowing(&recording.setup.allow).check_contents(name, text, contents)?;
+        let mut result = self.allowing(&recording.setup.allow).check_contents(name, contents)?;
         match recording.end {
             Some(End::Aborted { error }) if result.outcome == Outcome::Checked(Verdict::Safety) => {
                 result.remarks.push(error)
@@ -214,7 +207,7 @@ impl CheckSpec {
         Ok(FileResult { addresses, ..result })
     }
 
-    fn check_export(&self, name: &str, text: String) -> Result<FileResult, CheckError> {
+    fn check_export(&self, name: &str, text: &str) -> Result<FileResult, CheckError> {
         let invalid =
             |line, error| CheckError::Invalid { line, why: format!("expected an exported history: {error}") };
         let note = text.lines().nth(1).and_then(|line| line.strip_prefix(PREFIX)).unwrap_or_default();
@@ -235,21 +228,12 @@ impl CheckSpec {
             "the run ended before its clients had finished, so writes may have been lost".to_owned()
         });
         let contents = Contents { history, circumstances: note.circumstances(), first_round: None, gap };
-        let spec = CheckSpec { client_names: note.client_names(), ..self.allowing(&note.allow) };
-        spec.check_contents(name, text, contents)
+        self.allowing(&note.allow).check_contents(name, contents)
     }
 
-    fn check_contents(
-        &self,
-        name: &str,
-        mut text: String,
-        contents: Contents,
-    ) -> Result<FileResult, CheckError> {
+    fn check_contents(&self, name: &str, contents: Contents) -> Result<FileResult, CheckError> {
         let Contents { history, circumstances, first_round, gap } = contents;
         let rules = &self.rules(Producer::File);
-        // A model reads the file itself if it can, so that it can name lines.
-        let is_verbatim =
-            self.own_workload().is_none() && matches!(rules.convert(&history.operations), Cow::Borrowed(_));
         let commented = |failed: &Operation| {
             let mut unknown = failed.clone();
             unknown.outcome = workloads::Outcome::Unknown;
@@ -257,23 +241,23 @@ impl CheckSpec {
         };
         let failed = history.operations.iter().filter(|it| it.has_failed() && self.object_model().is_some());
         let spec = CheckSpec { commented_failures: failed.map(commented).collect(), ..self.clone() };
-        let mut run_checker = |operations: &[Operation]| {
-            let result = match is_verbatim {
-                true => spec.check_text(name, std::mem::take(&mut text)),
-                false => spec.check_operations(rules, operations, &history.clients),
-            };
-            match result {
-                // There is no line if all operations have failed.
-                Err(CheckError::Empty(_)) => Ok(FileResult::without_success(name, self.level(), "operation")),
-                result => result.map(|result| FileResult { file: name.to_owned(), ..result }),
-            }
+        let run_checker = |operations: &[Operation]| match spec.check_operations(
+            Some(name),
+            rules,
+            operations,
+            &history.clients,
+        ) {
+            // There is no operation if all have failed.
+            Err(CheckError::Empty(_)) => Ok(FileResult::without_success(name, self.level(), "operation")),
+            result => result.map(|result| FileResult { file: name.to_owned(), ..result }),
         };
         let mut checked = None;
         let mut assessment = check(&history, rules, &circumstances, &mut |operations| {
-            checked
-                .insert(run_checker(operations))
-                .as_mut()
-                .map_or_else(|_| Decision::default(), FileResult::decision)
+            let result = checked.insert(run_checker(operations)).as_mut();
+            Ok(result.map_or_else(
+                |_| Checked::default(),
+                |it| Checked { decision: it.decision.clone(), entries: std::mem::take(&mut it.entries) },
+            ))
         });
         if let Some(Round { operations, replicas }) = &first_round {
             assessment.read_back(&rules.convert(operations), &history.clients, rules, *replicas);
@@ -299,12 +283,12 @@ impl CheckSpec {
             result = result.overruled(FileResult::undecided(name, self.level(), why));
         }
         let unmentioned =
-            assessment.allowed.iter().filter(|it| result.allowed.iter().all(|other| other.kind != it.kind));
-        result.remarks.extend(
-            unmentioned.map(|it| {
+            assessment.allowed.iter().filter(|it| result.found.iter().all(|other| other.kind != it.kind));
+        let remarks =
+            Vec::from_iter(unmentioned.map(|it| {
                 Remark::AllowedCases { cases: &format!("{}: {}", it.kind, it.sentence) }.to_string()
-            }),
-        );
+            }));
+        result.remarks.extend(remarks);
         let violations =
             assessment.failures.iter().chain(&assessment.further).filter(|it| it.verdict == Verdict::Safety);
         Ok(FileResult { signatures: violations.map(|it| it.identity.key()).collect(), ..result })

@@ -9,8 +9,8 @@ use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
 use stormglass_harness::internal::history::{
-    AnomalyClass, BuiltIn, CheckRules, Completeness, Level, Producer, ReadCoverage, Recorder, changes, check,
-    decide, observes,
+    BuiltIn, CheckRules, Completeness, Level, Producer, ReadCoverage, Recorder, changes, check,
+    check_workload, observes,
 };
 use stormglass_harness::internal::verdict::{AnswerSummary, MissingEvidence, RunEvidence};
 use stormglass_harness::internal::{Failure, Remark, print_note, printable};
@@ -222,15 +222,15 @@ fn workload(
         rules.allow.extend(settings.allowed().into_iter().filter(|kind| *kind != Kind::Unanswered));
         stage.context().evidence.request_check(&rules.title());
         let assessment = check(&history, &rules, &completeness.into(), &mut |operations| {
-            let mut decision = decide(&rules, operations, &history.clients);
+            let mut checked = check_workload(workload, &rules, operations, &history.clients)?;
             if settings.workload == Workload::TxnRwRegister
-                && decision.classes.first() == Some(&AnomalyClass::Isolation(Phenomenon::GarbageRead))
+                && checked.decision.phenomena.first() == Some(&Phenomenon::GarbageRead)
             {
                 let hint =
                     "a missing key must read as null; if your nodes answer 0 on purpose, add --initial 0";
-                decision.remarks.push(hint.to_owned());
+                checked.decision.remarks.push(hint.to_owned());
             }
-            decision
+            Ok(checked)
         });
         for anomaly in assessment.allowed.iter().filter(|anomaly| is_wrong(anomaly.kind)) {
             tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));

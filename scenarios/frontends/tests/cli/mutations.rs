@@ -66,7 +66,7 @@ fn ids(table: &str, lines: &[Value]) -> BTreeSet<String> {
     }
     let rules = spec.rules(Producer::StoryFile);
     let found = check(&history, &rules, &Completeness::Settled.into(), &mut |it| {
-        spec.decide(&rules, it, &history.clients).unwrap()
+        Ok(spec.decide(&rules, it, &history.clients).unwrap())
     });
     let failures = found.failures.iter().chain(&found.further);
     failures

@@ -138,7 +138,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
             let (server, sent_at) = (shared.servers[index], world.now());
             let result =
                 self.caller.call(index as u64 + 1, op.clone(), CallLimits { connect, reply: limit }).await;
-            history.set_session(&call, self.caller.latest_session, purpose);
+            history.set_session(call, self.caller.latest_session);
             let error = match result {
                 Ok(reply) => {
                     self.last_error.replace(None);
@@ -146,7 +146,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
                     if purpose.is_checked() {
                         shared.workload.generator.borrow_mut().note_reply(&self.name, op, &reply);
                     }
-                    let ending = history.answer(call, op, reply, purpose);
+                    let ending = history.answer(call, op, reply);
                     let request = self.attempt(op, sent_at, ending, error_source);
                     meter.add_request_and_readiness(host, server, &request);
                     break ending;
@@ -166,7 +166,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
             if error.ending != OpEnding::Failed {
                 break error.ending;
             } else if tries_left == 0 {
-                history.fail(call, purpose);
+                history.fail(call);
                 break OpEnding::Failed;
             }
         };
@@ -220,7 +220,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
         stage.use_fair_schedule();
         let has_time = catch_up.has_time(stage.world().now(), *deadline);
         if !has_time {
-            workload.history.note_overdue();
+            workload.history.untyped.note_overdue();
         }
         has_time
     }
@@ -250,7 +250,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
         let ok = ending.is_answer();
         let history = &self.shared.workload.history;
         let step = self.shared.stage.context().is_rehearsal().then(|| {
-            let request = match history.describe_latest(&self.name, Purpose::Probe(keep)) {
+            let request = match history.describe_latest(&self.name) {
                 Some(with_reply) if ok => with_reply,
                 _ => history.classify(op).name,
             };

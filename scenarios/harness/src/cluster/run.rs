@@ -20,7 +20,7 @@ use super::engine::{
 };
 use super::log_lines::watch_lines;
 use super::member::members;
-use super::workload::{CheckMethod, SharedTally, Workload};
+use super::workload::{SharedTally, Workload};
 use super::{Cluster, ConnectionMode};
 use crate::faults::operator::ending_of;
 use crate::history::Level;
@@ -75,9 +75,9 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     test.has_large_values = shared.workload.generator.borrow().has_large_values();
     let (for_kinds, for_check, for_reopening) = (shared.clone(), shared.clone(), shared.clone());
     test.kinds = Box::new(move || for_kinds.workload.generator.borrow().kinds());
-    test.is_history_valid = Box::new(move || for_check.workload.history.is_valid());
+    test.is_history_valid = Box::new(move || for_check.workload.history.untyped.is_valid());
     test.reopen_history = Box::new(move || {
-        for_reopening.workload.history.reopen();
+        for_reopening.workload.history.untyped.reopen();
         for_reopening.catch_up.reset();
     });
     test.run().await;
@@ -89,7 +89,7 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePl
     let is_plain = !workload.may_block && workload.rules.own_claim.is_none();
     let spikes = match cluster.connections {
         // Each overlap of operations can multiply the states of a user's model, such as a queue.
-        _ if matches!(workload.checking, CheckMethod::Model(_)) => None,
+        _ if workload.has_own_model() => None,
         _ if !is_plain => Some(SpikeLimits { clients: 1, ..SpikeLimits::DEFAULT }),
         ConnectionMode::LoneLibrary => {
             Some(SpikeLimits { operations: ENGINE_OPERATIONS, ..SpikeLimits::DEFAULT })

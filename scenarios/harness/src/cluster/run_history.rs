@@ -8,24 +8,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_checker::export::capture;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
 use stormglass_checker::{ClientNames, CollectByInsert};
-use stormglass_sim::activity::{Phase, count_operation};
-use stormglass_sim::trace;
+use stormglass_sim::activity::Phase;
 
 use super::engine::{Purpose, ReplyEffect, ReplyTally};
 use super::misfits::MisfitAnswers;
 use crate::Stage;
 use crate::history::access::{Verb, accesses, canonical, is_refusal};
-use crate::history::{CheckRules, Decision, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
+use crate::history::{CheckRules, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
 use crate::outcome::{Failure, MissingEvidence, Remark, verdict};
 use crate::recovery::{Attempt, DataAccess, OpEnding};
 use crate::support::span;
-use crate::workloads::checking::{CheckContext, CheckResult, Completeness, check, export};
+use crate::workloads::checking::{CheckContext, CheckResult, CheckerResult, Completeness, check, export};
 use crate::workloads::large_values;
 
 /// A function that decides whether a history obeys the rules.
-pub type Checker = Box<dyn Fn(&CheckRules, &[Operation], &ClientNames) -> Decision>;
+pub type Checker = Box<dyn Fn(&CheckRules, &[Operation], &ClientNames) -> CheckerResult>;
 
 /// The history of a run. It is checked after each round of final reads, and when the run is over.
 pub struct RunHistory {
@@ -106,7 +106,7 @@ impl RunHistory {
     ) -> OpenCall {
         let world = self.stage.world();
         if purpose == Purpose::Workload {
-            self.answers.borrow_mut().call(&operation.f, changes(&operation), world.now());
+            self.answers.borrow_mut().call(name_of(&operation), changes(&operation), world.now());
         }
         operation.client = self.checked.borrow_mut().number(client);
         world.client_event(operation.client, "call", &text);
@@ -137,7 +137,11 @@ impl RunHistory {
                 changes: changes(&answered),
                 is_refusal: is_refusal(&answered),
             };
-            self.answers.borrow_mut().answer(&answered.f, effect, world.activity(|activity| activity.phase));
+            self.answers.borrow_mut().answer(
+                name_of(&answered),
+                effect,
+                world.activity(|activity| activity.phase),
+            );
         }
         if call.purpose != Purpose::Workload && self.answers.borrow().rare.contains(&&*answered.f) {
             self.stage.context().evidence.note_probed_operation(&answered.f);
@@ -158,13 +162,7 @@ impl RunHistory {
         let client = self.client_of(call);
         let number = self.checked.borrow_mut().number(&client);
         let text = &self.latest.borrow()[&client].text;
-        // The released digests of `Workload::kv` and `list` omit failed operations, which `client_event` would add.
-        if self.rules.has_typed_format && self.operation(call).has_failed() {
-            count_operation(number, event);
-            trace::operation(number, 0, event, text);
-        } else {
-            self.stage.world().client_event(number, event, text);
-        }
+        self.stage.world().client_event(number, event, text);
         self.note_change(call);
     }
 
@@ -250,26 +248,32 @@ impl RunHistory {
             true if self.is_overdue.get() => Completeness::Settled,
             true => Completeness::MayLag,
         };
-        let final_from = if self.rules.has_typed_format { self.answers.borrow().final_from } else { None };
         let circumstances = CheckContext {
             storm_ended_at: self.stage.context().faults.storm_ended_at(),
-            final_from: final_from.map(|time| time.as_nanos() as u64),
             disks: self.stage.context().evidence.disks(),
             ..completeness.into()
         };
         let history = self.checked.borrow();
-        self.stage.context().evidence.keep_history(|| export::write(&history, &self.rules, &circumstances));
+        self.stage.context().evidence.keep_history(|| self.export(&history, &circumstances));
         let has_answers = history.operations.iter().any(|op| op.answer().is_some());
         let (Some(checker), true) = (&self.checker, has_answers) else { return Vec::new() };
         let failures = check(&history, &self.rules, &circumstances, &mut |operations| {
             checker(&self.rules, operations, &history.clients)
         })
         .record(&self.stage, &self.rules);
-        if failures.is_empty() && self.rules.has_typed_format {
+        if failures.is_empty() {
             // If the story has another history that is violated, `--history` exports that one.
             self.stage.context().evidence.prefer_violated_history();
         }
         failures
+    }
+
+    fn export(&self, history: &Recorder, circumstances: &CheckContext) -> String {
+        // Only the check sees the operations in the types of the user's model.
+        let checker = self.checker.as_ref().filter(|_| self.rules.has_own_model());
+        let typed =
+            checker.and_then(|it| capture(|| _ = it(&self.rules, &history.operations, &history.clients)));
+        typed.map_or_else(|| export::write(history, &self.rules, circumstances), export::write_typed)
     }
 
     /// Summarizes the answered reads and writes, from which the verdict decides whether the run has tested enough.
@@ -282,6 +286,11 @@ impl RunHistory {
             None => verdict::AnswerSummary { last_read: Some(Phase::Calm), unread_writes: 0, ..answers },
         }
     }
+}
+
+/// Returns the name of an operation in the user's model, if it has one.
+fn name_of(operation: &Operation) -> &str {
+    operation.details.as_ref().map(|it| &it.name).filter(|name| !name.is_empty()).unwrap_or(&operation.f)
 }
 
 /// Describes for the check of the recovery an operation that has ended at the time `end`.

@@ -1,46 +1,37 @@
-//! The result of a checker in a form that all checkers share, and its conversion to failures.
+//! The decision of a checker, and its conversion to failures.
 
 use serde::{Deserialize, Serialize};
-use stormglass_checker::{
-    self as checker, Budget, ClientNames, Counterexample, Explainer, Model, describe_lost_writes,
-};
+use stormglass_checker::decide::{Conclusion, Decision};
+use stormglass_checker::{self as checker, Counterexample, Model};
 
-use super::{AnomalyClass, CheckRules, FoundAnomaly, IndexedOp, ServerDisks, symptoms};
+use super::{AnomalyClass, CheckRules, IndexedOp, ServerDisks, symptoms};
 use crate::outcome::Failure;
 
 /// What a checker has found.
 #[derive(Default)]
-pub struct Decision {
-    pub conclusion: CheckVerdict,
-    /// The classes of the violations, the most serious first, if the checker has classes.
-    pub classes: Vec<AnomalyClass>,
-    /// The anomalies that are no violation.
-    pub allowed: Vec<FoundAnomaly>,
-    /// What might explain a violation.
-    pub remarks: Vec<String>,
-    /// The evidence of a violation.
-    pub contradiction: Contradiction,
+pub struct Checked {
+    pub decision: Decision,
     /// All operations, reduced to reads and writes of values. It is empty unless linearizability is violated.
     pub entries: Vec<IndexedOp>,
 }
 
-#[derive(Default)]
-pub enum CheckVerdict {
-    #[default]
-    Holds,
-    Undecided(String),
-    Violated(String),
-    /// The checker has a failure in its own words, such as that of an invalid operation.
-    Failed(Box<Failure>),
-}
-
-impl From<CheckVerdict> for Decision {
-    fn from(conclusion: CheckVerdict) -> Decision {
-        Decision { conclusion, ..Decision::default() }
+impl From<Decision> for Checked {
+    fn from(decision: Decision) -> Checked {
+        Checked { decision, entries: Vec::new() }
     }
 }
 
-impl Decision {
+impl Checked {
+    /// Joins a decision with the history of a model that it is about.
+    pub fn of<M: Model>(
+        decision: Decision,
+        model: &M,
+        history: &[checker::Operation<M::Input, M::Output>],
+    ) -> Checked {
+        let entries = IndexedOp::all_of(model, if decision.counterexample.is_some() { history } else { &[] });
+        Checked { decision, entries }
+    }
+
     /// Returns a failure for each symptom or independent anomaly. Reads from the time `final_from` on are final.
     pub(crate) fn failures(
         &self,
@@ -48,24 +39,30 @@ impl Decision {
         final_from: Option<u64>,
         disks: &ServerDisks,
     ) -> Vec<Failure> {
-        let Decision { conclusion, classes, remarks, entries, .. } = self;
-        let with_remarks =
-            |text: &String| remarks.iter().fold(text.clone(), |text, remark| text + "\n" + remark);
-        match conclusion {
-            CheckVerdict::Holds => Vec::new(),
-            CheckVerdict::Failed(failure) => vec![(**failure).clone()],
-            CheckVerdict::Undecided(why) => vec![rules.undecided(&with_remarks(why))],
-            CheckVerdict::Violated(why) if rules.claims_linearizability() => {
-                symptoms::split(rules.violated(&with_remarks(why)), entries, final_from, disks)
+        let decision = &self.decision;
+        let advice = rules.beyond_jepsen(decision);
+        let lines =
+            decision.lost_writes.iter().chain(&decision.sentence).chain(&decision.remarks).chain(&advice);
+        let witness = Vec::from_iter(lines.map(String::as_str)).join("\n");
+        match decision.conclusion {
+            Conclusion::Holds => Vec::new(),
+            Conclusion::Undecided => vec![rules.undecided(&witness)],
+            Conclusion::Violated if rules.claims_linearizability() => {
+                symptoms::split(rules.violated(&witness), &self.entries, final_from, disks)
             }
-            CheckVerdict::Violated(why) => {
-                let witness = rules
-                    .beyond_jepsen(classes)
-                    .iter()
-                    .fold(with_remarks(why), |text, line| text + "\n" + line);
-                rules.violated(&witness).split(AnomalyClass::signatures(classes))
-            }
+            Conclusion::Violated => rules.violated(&witness).split(AnomalyClass::signatures(decision)),
         }
+    }
+
+    /// Returns the evidence of a violation.
+    pub(crate) fn contradiction(&self) -> Option<Contradiction> {
+        let decision = &self.decision;
+        let culprit = decision.counterexample.as_ref().map(|found| found.culprit);
+        let headline = decision.lost_writes.as_ref().or(decision.sentence.as_ref())?;
+        (decision.conclusion == Conclusion::Violated).then(|| {
+            let named = Contradiction::among(decision.named_operations());
+            Contradiction { order: decision.order.clone(), culprit, ..named }.with_headline_of(headline)
+        })
     }
 }
 
@@ -96,31 +93,5 @@ impl Contradiction {
 
     pub(crate) fn with_headline_of(self, witness: &str) -> Contradiction {
         Contradiction { headline: witness.lines().next().unwrap_or_default().to_owned(), ..self }
-    }
-}
-
-/// Checks that a history is linearizable. The witness of a violation begins with the writes that were lost, if any.
-pub(crate) fn linearizability<M: Model>(
-    model: &M,
-    history: &[checker::Operation<M::Input, M::Output>],
-    clients: &ClientNames,
-    budget: Budget,
-) -> Decision {
-    let verdict = checker::check(model, history, budget);
-    // The checker may have captured the history for `--history`, whose file should name the clients.
-    checker::export::name_clients(clients);
-    match verdict {
-        checker::Verdict::Linearizable { .. } => Decision::default(),
-        checker::Verdict::Undecided { explored, why } => CheckVerdict::Undecided(why.after(explored)).into(),
-        checker::Verdict::NotLinearizable(found) => {
-            let lost = describe_lost_writes(model, history, found.culprit).map(|line| line + "\n");
-            let sentence = Explainer::new(model, history).clients(clients.clone()).explain(&found);
-            Decision {
-                conclusion: CheckVerdict::Violated(lost.unwrap_or_default() + &sentence),
-                contradiction: Contradiction::of(&found),
-                entries: IndexedOp::all_of(model, history),
-                ..Decision::default()
-            }
-        }
     }
 }

@@ -2,6 +2,7 @@
 
 use clap::ValueEnum;
 use stormglass_checker::consistency::Guarantee;
+use stormglass_checker::decide::Consistency;
 use stormglass_checker::transactions::{self, Isolation};
 
 use super::ModelName;
@@ -58,15 +59,6 @@ impl Level {
     pub fn isolation(self) -> Option<Isolation> {
         use transactions::Level as Basic;
         Some(match self {
-            Level::Linearizable
-            | Level::Sequential
-            | Level::Convergence
-            | Level::ForkLinearizable
-            | Level::ReadYourWrites
-            | Level::MonotonicReads
-            | Level::MonotonicWrites
-            | Level::WritesFollowReads
-            | Level::Causal => return None,
             Level::ReadUncommitted => Isolation::ReadUncommitted,
             Level::RepeatableRead => Isolation::RepeatableRead,
             Level::ReadCommitted => Basic::ReadCommitted.into(),
@@ -76,6 +68,7 @@ impl Level {
             Level::Serializable => Basic::Serializable.into(),
             Level::StrongSessionSerializable => Basic::StrongSessionSerializable.into(),
             Level::StrictSerializable => Basic::StrictSerializable.into(),
+            _ => return None,
         })
     }
 
@@ -84,16 +77,20 @@ impl Level {
         matches!(self, Level::Linearizable | Level::Convergence | Level::ForkLinearizable)
     }
 
-    /// Returns the guarantees of the level, for levels of sessions.
-    pub fn guarantees(self) -> &'static [Guarantee] {
-        match self {
-            Level::ReadYourWrites => &[Guarantee::ReadYourWrites],
-            Level::MonotonicReads => &[Guarantee::MonotonicReads],
-            Level::MonotonicWrites => &[Guarantee::MonotonicWrites],
-            Level::WritesFollowReads => &[Guarantee::WritesFollowReads],
-            Level::Causal => &Guarantee::ALL,
-            _ => &[],
-        }
+    /// Returns the level for the checker, or `None` for one of transactions.
+    pub fn consistency(self) -> Option<Consistency> {
+        Some(match self {
+            Level::Linearizable => Consistency::Linearizable,
+            Level::Sequential => Consistency::Sequential,
+            Level::Convergence => Consistency::Convergence,
+            Level::ForkLinearizable => Consistency::ForkLinearizable,
+            Level::ReadYourWrites => Consistency::Sessions(&[Guarantee::ReadYourWrites]),
+            Level::MonotonicReads => Consistency::Sessions(&[Guarantee::MonotonicReads]),
+            Level::MonotonicWrites => Consistency::Sessions(&[Guarantee::MonotonicWrites]),
+            Level::WritesFollowReads => Consistency::Sessions(&[Guarantee::WritesFollowReads]),
+            Level::Causal => Consistency::Sessions(&Guarantee::ALL),
+            _ => return None,
+        })
     }
 
     /// Returns the adjective for a history at this level.

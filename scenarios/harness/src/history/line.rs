@@ -129,11 +129,7 @@ pub fn object(operation: &Operation, clients: &ClientNames, rules: &CheckRules) 
     if operation.is_final && rules.own_workload().is_some() {
         fields.push(pair("final", Edn::Bool(true)));
     }
-    if rules.has_typed_format {
-        fields.push(pair("client", Edn::from(&json!(operation.client))));
-    } else {
-        fields.push(pair("client", Edn::Text(name_in_file(clients, operation.client))));
-    }
+    fields.push(pair("client", Edn::Text(name_in_file(clients, operation.client))));
     fields.push(pair("call", Edn::from(&json!(operation.call))));
     fields.extend(operation.returned_at().map(|at| pair("return", Edn::from(&json!(at)))));
     Edn::Map(fields)

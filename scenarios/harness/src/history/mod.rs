@@ -26,8 +26,9 @@ mod wording;
 
 pub use self::access::{ReadCoverage, changes, observes};
 pub use self::built_in::{BuiltIn, ModelName};
-pub use self::class::AnomalyClass;
-pub use self::decision::{CheckVerdict, Contradiction, Decision};
+use self::class::AnomalyClass;
+pub(crate) use self::class::ScanFault;
+pub use self::decision::{Checked, Contradiction};
 pub use self::entry::IndexedOp;
 pub(crate) use self::fate::ServerDisks;
 pub use self::level::Level;

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::models::Text;
-use stormglass_checker::workloads::{Kind, Operation, Workload};
+use stormglass_checker::workloads::{Anomaly, Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, CollectByInsert};
 
 use super::access::{KeyAccess, Verb, accesses, canonical, changes};
@@ -28,6 +28,12 @@ pub struct FoundAnomaly {
     pub sentence: String,
     /// The operations of that case, as indices into the history.
     pub operations: Vec<usize>,
+}
+
+impl FoundAnomaly {
+    pub(crate) fn of(Anomaly { kind, values, sentence, operations, .. }: &Anomaly) -> Self {
+        Self { kind: *kind, cases: values.len(), sentence: sentence.clone(), operations: operations.clone() }
+    }
 }
 
 /// The data type that is stored under each key of a history.

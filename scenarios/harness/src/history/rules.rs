@@ -2,7 +2,7 @@
 
 use stormglass_checker::workloads::{Kind, Operation, Settings, Workload};
 
-use super::{AnomalyClass, BuiltIn, Level, ModelName, changes};
+use super::{BuiltIn, Level, ModelName, changes};
 
 /// The rules of a check, in the form that Rust tests, story files, Maelstrom tests, recordings and exports share.
 #[derive(Clone)]
@@ -21,13 +21,9 @@ pub struct CheckRules {
     pub own_claim: Option<String>,
     /// The most states that a search may explore, if that is not the checker's default.
     pub budget: Option<u64>,
-    /// Whether `Workload::kv` or `Workload::list` has recorded it. Users' findings and scripts rely on these behaving
-    /// like a typed [`History`](crate::History): the export numbers the clients, the run's digest omits failed
-    /// operations, and unfinished final reads can show a loss.
-    pub has_typed_format: bool,
 }
 
-/// Where a history comes from, which decides the wording of its failures.
+/// Where a history comes from, which decides how its user spells an option.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Producer {
     RustTest,
@@ -60,12 +56,16 @@ impl CheckRules {
             options: Vec::new(),
             own_claim: None,
             budget: None,
-            has_typed_format: false,
         }
     }
 
     pub fn model(&self) -> Option<ModelName> {
         self.checker?.model()
+    }
+
+    /// Returns whether a Rust test checks the history against a model in its own types.
+    pub(crate) fn has_own_model(&self) -> bool {
+        self.producer == Producer::RustTest && self.checker.is_none() && self.own_claim.is_none()
     }
 
     /// Returns the workload, unless it is checked as a model, as `lin-kv` is checked as `cas-register`.
@@ -105,7 +105,7 @@ impl CheckRules {
         !operation.has_failed()
             || operation.f == "txn"
             || self.producer == Producer::Maelstrom
-            || self.own_claim.is_some()
+            || self.producer == Producer::RustTest && self.checker.is_none()
             || self.has_anomaly(Kind::AbortedRead) && changes(operation)
     }
 
@@ -125,27 +125,6 @@ impl CheckRules {
             settings.allowed.push(Kind::Diverged);
         }
         settings
-    }
-
-    /// If Jepsen would accept a history with these violations, says so, and how to allow them.
-    pub fn beyond_jepsen(&self, classes: &[AnomalyClass]) -> Option<String> {
-        let workload = self.own_workload()?;
-        let name = |class: &AnomalyClass| match class {
-            AnomalyClass::Workload(kind) if workload.forbids_beyond_jepsen().contains(kind) => Some(*kind),
-            _ => None,
-        };
-        let kinds: Vec<_> =
-            classes.iter().map(name).collect::<Option<_>>().filter(|_| !classes.is_empty())?;
-        let names = Vec::from_iter(kinds.iter().map(|kind| kind.name()));
-        let declaration = match self.producer {
-            Producer::StoryFile => format!("allow = {names:?} to [check]"),
-            Producer::RustTest => {
-                let paths = Vec::from_iter(kinds.iter().map(|kind| format!("Anomaly::{kind:?}")));
-                format!("`.allow([{}])` to the workload", paths.join(", "))
-            }
-            Producer::Maelstrom | Producer::File => format!("--allow {}", names.join(",")),
-        };
-        Some(format!("Jepsen and Maelstrom accept this; to do the same, add {declaration}"))
     }
 
     /// Returns the arguments of `stormglass check` for all rules but `allow`, which files store under a key of its own.

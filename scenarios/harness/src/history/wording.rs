@@ -1,24 +1,39 @@
-//! The texts of the failures of a history's check. Failure ids and stored findings depend on them, so each front end
-//! (the `Producer` of the rules) keeps its own wording.
+//! The texts of the failures of a history's check, which all front ends share. `class` has their signatures.
 
+use stormglass_checker::decide::Decision;
 use stormglass_checker::workloads::Kind;
 
-use super::{BuiltIn, CheckRules, Level, Producer};
+use super::{BuiltIn, CheckRules, Level, Producer, ScanFault};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
 
-const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write";
+impl ScanFault {
+    pub(crate) fn failure(self, witness: String) -> Failure {
+        let claim = match self {
+            ScanFault::Range => "a scan returns only keys of its range, and each at most once",
+            ScanFault::Order => "a scan returns its keys in ascending order",
+            ScanFault::Atomicity => "a scan reads all its keys at one instant",
+        };
+        let violation = Violation::new(ViolationKind::Claim.name(), claim, witness);
+        Failure::new(Verdict::Safety, violation).identified_as(self.signature())
+    }
+}
 
 impl CheckRules {
     /// Returns the check's display name, such as "the history (register, linearizable)".
     pub fn title(&self) -> String {
-        let checker = self.checker.map_or_else(|| "model program".to_owned(), BuiltIn::name);
-        match &self.own_claim {
-            Some(claim) => format!("the history ({claim})"),
-            // The name is a key in released JSON results.
-            None if self.has_typed_format => "the history (linearizable)".to_owned(),
-            None if self.own_workload().is_some() => format!("the history ({checker})"),
-            None => format!("the history ({checker}, {})", self.level.name()),
-        }
+        let details = match (&self.own_claim, self.checker) {
+            (Some(claim), _) => claim.clone(),
+            _ if self.has_own_model() => self.level.name(),
+            (_, Some(checker)) if self.own_workload().is_some() => checker.name(),
+            (_, checker) => {
+                format!(
+                    "{}, {}",
+                    checker.map_or("model program".to_owned(), BuiltIn::name),
+                    self.level.name()
+                )
+            }
+        };
+        format!("the history ({details})")
     }
 
     /// Returns the name of the workload, if claims name it instead of a level.
@@ -28,66 +43,47 @@ impl CheckRules {
         if is_named { self.checker.map(BuiltIn::name) } else { None }
     }
 
-    fn claim(&self) -> String {
-        let level = self.level.name();
-        match (self.claimed_workload(), self.producer) {
-            (Some(workload), _) => format!("the history satisfies {workload}"),
-            (_, Producer::Maelstrom) => format!("the transactions are {level}"),
-            (_, Producer::RustTest) if self.level.isolation().is_some() => {
-                format!("the transactions have the isolation level {level}")
-            }
-            (_, Producer::RustTest) if !self.claims_linearizability() => {
-                format!("the history has the consistency level {level}")
-            }
-            _ => format!("the history is {}", self.level.adjective()),
-        }
+    /// Returns what the check expects, and the opposite.
+    fn claim(&self) -> [String; 2] {
+        let (verbs, object) = match self.claimed_workload() {
+            Some(workload) => (["satisfies", "violates"], workload),
+            None => (["is", "is not"], self.level.adjective().to_owned()),
+        };
+        verbs.map(|verb| format!("the history {verb} {object}"))
     }
 
     pub(crate) fn claims_linearizability(&self) -> bool {
         self.level == Level::Linearizable && self.claimed_workload().is_none()
     }
 
-    fn violation(&self, claim: impl Into<String>, witness: impl Into<String>) -> Violation {
-        let kind =
-            if self.producer == Producer::Maelstrom { ViolationKind::Claim } else { ViolationKind::History };
-        Violation::new(kind.name(), claim, witness)
-    }
-
     pub(crate) fn violated(&self, explanation: &str) -> Failure {
-        if self.claims_linearizability() {
-            let violation = Violation::new(ViolationKind::Linearizable.name(), self.claim(), explanation);
-            return Failure::new(Verdict::Safety, violation);
-        }
-        let headline = match (self.producer, self.claimed_workload()) {
-            (Producer::RustTest | Producer::File, _) => String::new(),
-            (_, Some(workload)) => format!("the history violates {workload}\n"),
-            (Producer::Maelstrom, None) => format!("the history violates {}\n", self.level.name()),
-            (Producer::StoryFile, None) => format!("the history is not {}\n", self.level.adjective()),
+        let [claim, opposite] = self.claim();
+        let violation = match self.claims_linearizability() {
+            true => Violation::new(ViolationKind::Linearizable.name(), claim, explanation),
+            false => {
+                Violation::new(ViolationKind::History.name(), claim, format!("{opposite}\n{explanation}"))
+            }
         };
-        Failure::new(Verdict::Safety, self.violation(self.claim(), headline + explanation))
+        Failure::new(Verdict::Safety, violation).identified_as(self.signature())
     }
 
     pub(crate) fn undecided(&self, why: &str) -> Failure {
-        let violation = match self.producer {
-            Producer::Maelstrom => Violation::new("workload", self.claim(), why),
-            Producer::RustTest if self.claims_linearizability() => {
-                Violation::new(ViolationKind::Linearizable.name(), "the checker reaches a verdict", why)
-            }
-            Producer::RustTest | Producer::File => self.violation(self.claim(), why),
-            Producer::StoryFile => {
-                self.violation(self.claim(), format!("the check of the history has no verdict\n{why}"))
-            }
-        };
-        Failure::new(Verdict::Undecided, violation)
+        self.failure(Verdict::Undecided, format!("the check of the history has no verdict\n{why}"))
     }
 
-    /// Returns the failure for an operation that the checker cannot read.
+    fn failure(&self, verdict: Verdict, witness: String) -> Failure {
+        let [claim, _] = self.claim();
+        Failure::new(verdict, Violation::new(ViolationKind::History.name(), claim, witness))
+    }
+
+    /// Returns the failure for an operation that the checker cannot read. A node of Maelstrom answers by itself,
+    /// whereas any other test converts the answers.
     pub(crate) fn malformed(&self, why: String) -> Failure {
-        if self.producer == Producer::Maelstrom {
-            let claim = "a reply has the form that its request asks for";
-            return Failure::new(Verdict::Safety, self.violation(claim, why));
+        if self.producer != Producer::Maelstrom {
+            return self.failure(Verdict::Broken, why);
         }
-        Failure::new(Verdict::Broken, self.violation(self.claim(), why))
+        let claim = "a reply has the form that its request asks for";
+        Failure::new(Verdict::Safety, Violation::new(ViolationKind::Claim.name(), claim, why))
     }
 
     /// Returns the failure of final reads that lack acknowledged writes.
@@ -96,23 +92,33 @@ impl CheckRules {
             Kind::Lost => ("acknowledged writes are lost", "the system may lose writes"),
             _ => ("a replica still lacks acknowledged writes after the recovery", "replicas may stay behind"),
         };
-        let witness = match self.producer {
-            Producer::File => format!("{kind}: {sentence}"),
-            Producer::Maelstrom => {
-                let advice = if kind == Kind::Diverged {
-                    "\nMaelstrom accepts this, and so does `--allow diverged`"
-                } else {
-                    ""
-                };
-                format!("final reads lack acknowledged writes\n{kind}: {sentence}{advice}")
+        let witness =
+            format!("{headline}\n{kind}: {sentence}\nif {condition}, add {}", self.allowing(&[kind]));
+        let recovery = "; if it needs more time, raise `recovery`";
+        let witness = witness + if self.producer == Producer::StoryFile { recovery } else { "" };
+        let claim = "the final reads have every acknowledged write";
+        Failure::new(Verdict::Safety, Violation::new(ViolationKind::History.name(), claim, witness))
+    }
+
+    /// If Jepsen would accept a history with these violations, says so, and how to allow them.
+    pub fn beyond_jepsen(&self, decision: &Decision) -> Option<String> {
+        let stricter = self.own_workload()?.forbids_beyond_jepsen();
+        let kinds = Vec::from_iter(decision.found.iter().filter(|it| it.is_violation).map(|it| it.kind));
+        (!kinds.is_empty() && kinds.iter().all(|kind| stricter.contains(kind))).then(|| {
+            format!("Jepsen and Maelstrom accept this; to do the same, add {}", self.allowing(&kinds))
+        })
+    }
+
+    /// Returns what the user writes to tolerate anomalies.
+    fn allowing(&self, kinds: &[Kind]) -> String {
+        let names = Vec::from_iter(kinds.iter().map(|kind| kind.name()));
+        match self.producer {
+            Producer::StoryFile => format!("allow = {names:?} to [check]"),
+            Producer::RustTest => {
+                let paths = Vec::from_iter(kinds.iter().map(|kind| format!("Anomaly::{kind:?}")));
+                format!("`.allow([{}])` to the workload", paths.join(", "))
             }
-            Producer::RustTest => format!(
-                "{kind}: {sentence}\nif {condition}, add `.allow([Anomaly::{kind:?}])` to the workload"
-            ),
-            Producer::StoryFile => format!(
-                "{headline}\n{kind}: {sentence}\nif {condition}, add allow = [\"{kind}\"] to [check]; if it needs more time, raise `recovery`"
-            ),
-        };
-        Failure::new(Verdict::Safety, self.violation(READ_BACK_CLAIM, witness))
+            Producer::Maelstrom | Producer::File => format!("--allow {}", names.join(",")),
+        }
     }
 }

@@ -146,8 +146,9 @@ impl Failure {
             (_, Tolerance::SameBuild) => key == later.identity.key(),
             // Findings up to format 3 have no signatures, so they also take this branch.
             (FailureSignature::Check { violation, .. }, _) => {
-                comparable(violation).portable_signature()
-                    == comparable(&later.violation).portable_signature()
+                key == later.identity.key()
+                    || comparable(violation).portable_signature()
+                        == comparable(&later.violation).portable_signature()
             }
             _ if later.identities().any(|signature| signature.key() == key) => true,
             _ if later.coarse_identities().any(|signature| signature.key() == key) => true,

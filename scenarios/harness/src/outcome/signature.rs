@@ -74,6 +74,8 @@ pub enum FailureSignature {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         fate: Option<WriteFate>,
     },
+    /// The history breaks a rule that has neither symptoms nor classes: a consistency level, or a rule of scans.
+    Rule { key: String },
     /// A role did not do what `claim` expects of it in time, or did not recover from the faults.
     Stall {
         claim: String,
@@ -207,6 +209,7 @@ impl FailureSignature {
                     WriteFate::suffix(*fate)
                 )
             }
+            Self::Rule { key } => key.clone(),
             Self::Stall { claim, role, error, last_line, .. } => {
                 let error = error.as_deref().or(last_line.as_deref());
                 format!("stall: {claim}: {role}: {}", mask(error.unwrap_or_default()))

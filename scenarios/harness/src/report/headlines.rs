@@ -49,7 +49,7 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
             text.extend(error.iter().chain(last_line).map(|error| format!(", after: {error}")));
             text
         }
-        FailureSignature::Check { .. } => of_claim(),
+        FailureSignature::Check { .. } | FailureSignature::Rule { .. } => of_claim(),
     };
     printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")
 }
@@ -102,7 +102,7 @@ fn of_check(verdict: Verdict, violation: &Violation) -> String {
             Some(place) => format!("panic: {claim} at {place}"),
             None => format!("panic: {claim}"),
         },
-        Always | Invariant | Claim | History => format!("violated: {claim}"),
+        Always | Invariant | Claim => format!("violated: {claim}"),
         Unreachable => format!("reached: {claim}"),
         Converges => format!("timed out waiting until {claim}"),
         _ => format!("{oracle}: {}", witness.lines().next().unwrap_or_default()),
@@ -112,9 +112,12 @@ fn of_check(verdict: Verdict, violation: &Violation) -> String {
 /// Returns the first line of the witness if it should replace the claim as the headline. A built-in claim is not in the
 /// user's words, and could be misread as what happened instead of what was expected.
 pub(super) fn witness_as_headline(violation: &Violation, profile: StoryKind) -> Option<&str> {
-    let has_claim =
-        matches!(violation.kind(), ViolationKind::Claim | ViolationKind::History | ViolationKind::Untested);
-    if has_claim && profile.has_built_in_claims() { violation.witness.lines().next() } else { None }
+    let is_built_in = match violation.kind() {
+        ViolationKind::History => true,
+        ViolationKind::Claim | ViolationKind::Untested => profile.has_built_in_claims(),
+        _ => false,
+    };
+    violation.witness.lines().next().filter(|_| is_built_in)
 }
 
 fn of_fate(fate: Option<crate::outcome::WriteFate>) -> String {

@@ -131,7 +131,7 @@ pub(crate) fn label(outcome: &RunResult) -> String {
         (Kind::Unreachable, _) => "REACHED",
         (Kind::OutOfTime | Kind::OutOfMemory | Kind::Panic, _) => return violation.oracle.to_uppercase(),
         (_, Verdict::Undecided) => return format!("UNDECIDED ({})", violation.oracle),
-        (Kind::History, Verdict::Safety) | (Kind::Always | Kind::Invariant | Kind::Claim, _) => "VIOLATED",
+        (Kind::Always | Kind::Invariant | Kind::Claim, _) => "VIOLATED",
         _ => return violation.oracle.to_uppercase(),
     }
     .to_owned()
@@ -140,7 +140,7 @@ pub(crate) fn label(outcome: &RunResult) -> String {
 /// Returns what has happened or the violated claim, with its node and time.
 pub fn headline(outcome: &RunResult) -> String {
     let label = label(outcome);
-    let Some(Failure { verdict, violation, .. }) = outcome.failures.first() else { return label };
+    let Some(Failure { violation, .. }) = outcome.failures.first() else { return label };
     let node = violation.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     // A run whose process died has no digest, and its time is unknown.
     let time =
@@ -153,7 +153,6 @@ pub fn headline(outcome: &RunResult) -> String {
         }
         (_, Kind::Converges) => return format!("{label}{node}{time}, waiting until {claim}"),
         (_, Kind::Harness) => format!("expected that {claim}"),
-        (_, Kind::History) if *verdict == Verdict::Safety => claim,
         (_, Kind::Always | Kind::Invariant | Kind::Claim | Kind::Unreachable) => claim,
         _ => return format!("{label}{node}{time}"),
     };

@@ -19,6 +19,7 @@ use crate::story::Story;
 use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
 use crate::story::context::{RunContext, SeedAndSchedule};
 use crate::support::{counted, nanos};
+use crate::workloads::checking::export::write_typed;
 
 const MAX_LISTED_FAULTS: usize = 12;
 
@@ -142,7 +143,7 @@ impl EndedRun<'_> {
         if let Some(checked) = checked
             && (collected.history.is_none() || (collected.prefers_violated_history && checked.is_violated))
         {
-            collected.history = Some(trace_end::history_file(checked));
+            collected.history = Some(write_typed(checked));
         }
         (failures, collected)
     }

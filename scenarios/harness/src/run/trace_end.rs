@@ -5,14 +5,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::json;
-use stormglass_checker::export::Export;
 
 use super::RunRequest;
 use crate::faults::log::FaultRecord;
 use crate::history::dispute::Dispute;
 use crate::outcome::{RunResult, Violation};
 use crate::support::nanos;
-use crate::workloads::checking::HistoryNote;
 
 /// The line of a trace that lists the operations that contradict each other.
 #[derive(Serialize)]
@@ -53,13 +51,4 @@ pub(super) fn add_dispute(
         dispute.is_searched = request.follows.is_some() && request.follows == outcome.disputed_value;
         append(json!(OrderLine { at: outcome.at_ns, node: "world", event: "order", cause: 0, dispute }));
     }
-}
-
-/// Returns the file for `--history` of a story in Rust.
-pub(super) fn history_file(Export { arguments, lines, clients, .. }: Export) -> String {
-    // These are the arguments for `stormglass check`. A model that the command lacks gets a placeholder.
-    let arguments = arguments.unwrap_or_else(|| vec!["--model-program".into(), "PROGRAM".into()]);
-    let mut note = HistoryNote { complete: true, arguments, ..HistoryNote::default() };
-    note.name_clients(&clients);
-    note.file(&lines)
 }

@@ -26,7 +26,9 @@ impl Excuse {
             // These requests and actions stay out of the history, or follow it.
             Self::FailsWithoutFaultsToo { has_intruded: true } => !matches!(
                 failure.identity,
-                FailureSignature::History { .. } | FailureSignature::Anomaly { .. }
+                FailureSignature::History { .. }
+                    | FailureSignature::Anomaly { .. }
+                    | FailureSignature::Rule { .. }
             ),
             _ => may_be_refusal(failure, earlier),
         }

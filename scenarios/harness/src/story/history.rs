@@ -12,24 +12,16 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use stormglass_checker::decide::Decider;
 use stormglass_checker::{self as checker, Budget, Model, Operation, Role, Verdict as HistoryVerdict};
-use stormglass_sim::activity::{Phase, count_operation};
-use stormglass_sim::{World, guard, trace};
+use stormglass_sim::activity::Phase;
+use stormglass_sim::{World, guard};
 
-use crate::history::decision::linearizability;
 use crate::history::dispute::Dispute;
-use crate::history::{CheckRules, CheckVerdict, Level, Producer, Recorder, ServerDisks};
+use crate::history::{CheckRules, Checked, Level, Producer, Recorder, ServerDisks};
 use crate::outcome::verdict::AnswerSummary;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::{nanos, span};
-
-/// The sentinel call time that marks an operation as having had no effect, so that the check leaves it out.
-const WITHDRAWN: u64 = u64::MAX;
-
-/// The advice that is appended to the witness when the checker reaches no verdict on a cluster test's history.
-const BUDGET_ADVICE: &str = "\nto shorten the search, partition the model: implement `Model::key`, and move on to new keys \
-    during the run. Also return `OpError::Refused` if an operation has certainly had no effect. `Workload::budget` \
-    allows more states";
 
 /// A history that is being recorded. Clones record into the same one, also in processes. Created by
 /// [`Stage::history`](crate::Stage::history).
@@ -40,8 +32,6 @@ struct HistoryState<M: Model> {
     recorder: Recorder<Operation<M::Input, M::Output>>,
     /// Whether a read was answered after a fault, or after a storm.
     has_read_after_fault: bool,
-    /// The maximum number of states that the checker may explore. Only cluster tests set it.
-    budget: Option<u64>,
 }
 
 impl<M: Model> HistoryState<M> {
@@ -59,7 +49,7 @@ impl<M: Model> Clone for History<M> {
 /// A call that has not returned.
 #[derive(Debug)]
 #[must_use = "pass it to `returned` to record the answer"]
-pub struct Call(pub(crate) usize);
+pub struct Call(usize);
 
 impl<M: Model> History<M> {
     pub(crate) fn new(model: M) -> Self {
@@ -67,21 +57,12 @@ impl<M: Model> History<M> {
             model,
             recorder: Recorder::default(),
             has_read_after_fault: false,
-            budget: None,
         })))
-    }
-
-    pub(crate) fn set_budget(&self, states: Option<u64>) {
-        self.with(|state| state.budget = states);
     }
 
     /// Calls `f` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
     fn with<R>(&self, f: impl FnOnce(&mut HistoryState<M>) -> R) -> R {
         guard::unguarded(|| f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
-    }
-
-    pub(crate) fn with_model<R>(&self, f: impl FnOnce(&M) -> R) -> R {
-        self.with(|state| f(&state.model))
     }
 
     /// Records that a client, by the name of its node, calls `input` now.
@@ -111,18 +92,6 @@ impl<M: Model> History<M> {
                     !is_blind_write(&state.model.role(&operation.input, Some(&output)));
             }
             operation.returned = Some(checker::Returned { at, output });
-        });
-    }
-
-    /// Records that a call has certainly had no effect.
-    #[doc(hidden)]
-    pub fn withdraw(&self, call: Call) {
-        self.with(|state| {
-            let operation = &mut state.recorder.operations[call.0];
-            count_operation(operation.client, "fail");
-            let description = state.model.describe(&operation.input, None).to_string();
-            trace::operation(operation.client, 0, "fail", &description);
-            operation.call = WITHDRAWN;
         });
     }
 
@@ -182,7 +151,7 @@ impl<M: Model> History<M> {
                 if operations().any(|op| op.returned_at() >= Some(start)) {
                     return None;
                 }
-                let last_call = operations().map(|op| op.call).filter(|at| *at != WITHDRAWN).max()?;
+                let last_call = operations().map(|op| op.call).max()?;
                 last_call.checked_sub(start).map(Duration::from_nanos)
             };
             let [of_reads, of_writes] = [true, false].map(outage);
@@ -202,30 +171,14 @@ impl<M: Model> History<M> {
         disks: &ServerDisks,
         keep: impl FnOnce(Dispute),
     ) -> Vec<Failure> {
-        let decision = self.with(|HistoryState { model, recorder, budget: states, .. }| {
-            recorder.operations.retain(|op| op.call != WITHDRAWN);
-            let budget = states.map_or_else(Budget::default, |states| Budget { states, ..Budget::default() });
-            let mut decision = linearizability(model, &recorder.operations, &recorder.clients, budget);
-            if states.is_some()
-                && let CheckVerdict::Undecided(why) = &mut decision.conclusion
-            {
-                why.push_str(BUDGET_ADVICE);
-            }
-            decision
+        let checked = self.with(|HistoryState { model, recorder, .. }| {
+            let decider = Decider::new(&recorder.clients, Budget::default());
+            Checked::of(decider.linearizable(model, &mut recorder.operations), model, &recorder.operations)
         });
-        if let CheckVerdict::Violated(witness) = &decision.conclusion {
-            keep(Dispute::new(&decision.entries, decision.contradiction.clone().with_headline_of(witness)));
+        if let Some(contradiction) = checked.contradiction() {
+            keep(Dispute::new(&checked.entries, contradiction));
         }
-        decision.failures(&CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from, disks)
-    }
-
-    /// Describes the latest operation of a client, with its answer if it has one.
-    pub(crate) fn describe_latest(&self, client: &str) -> Option<String> {
-        self.with(|HistoryState { model, recorder, .. }| {
-            let number = recorder.clients.find(client)?;
-            let latest = recorder.operations.iter().rfind(|op| op.client == number)?;
-            Some(model.describe(&latest.input, latest.output()).to_string())
-        })
+        checked.failures(&rules(), final_from, disks)
     }
 
     /// Describes the operation that `client` is waiting for, if there is one.
@@ -233,7 +186,7 @@ impl<M: Model> History<M> {
         self.with(|state| {
             let number = state.recorder.clients.find(client)?;
             let waiting = state.recorder.operations.iter().rfind(|op| op.client == number)?;
-            if waiting.returned.is_some() || waiting.call == WITHDRAWN {
+            if waiting.returned.is_some() {
                 return None;
             }
             let waited = nanos(World::of_this_thread().now()).saturating_sub(waiting.call);
@@ -269,18 +222,16 @@ pub(crate) fn is_blind_write(role: &Role<'_>) -> bool {
 
 /// Converts the checker's verdict on a history.
 pub fn violation(verdict: HistoryVerdict) -> Option<(Verdict, Violation)> {
-    match verdict {
-        HistoryVerdict::Linearizable { .. } => None,
-        HistoryVerdict::NotLinearizable(counterexample) => {
-            let claim = "the history is linearizable";
-            Some((Verdict::Safety, Violation::new("linearizable", claim, counterexample.sentence)))
-        }
-        HistoryVerdict::Undecided { explored, why } => {
-            let witness = why.after(explored);
-            let claim = "the checker reaches a verdict";
-            Some((Verdict::Undecided, Violation::new("linearizable", claim, witness)))
-        }
-    }
+    let failure = match verdict {
+        HistoryVerdict::Linearizable { .. } => return None,
+        HistoryVerdict::NotLinearizable(counterexample) => rules().violated(&counterexample.sentence),
+        HistoryVerdict::Undecided { explored, why } => rules().undecided(&why.after(explored)),
+    };
+    Some((failure.verdict, failure.violation))
+}
+
+pub(super) fn rules() -> CheckRules {
+    CheckRules::new(Producer::RustTest, None, Level::Linearizable)
 }
 
 #[cfg(test)]

@@ -167,26 +167,18 @@ impl Stage {
 
     /// Creates a history, which is checked against `model` when the run is over, however it ended.
     pub fn history<M: Model + 'static>(&self, model: M) -> History<M> {
-        let stage = self.clone();
-        self.history_with_final_reads(model, move || stage.context.faults.storm_ended_at())
-    }
-
-    /// Like [`history`](Stage::history). `final_from` returns the time from which reads show the final state.
-    pub(crate) fn history_with_final_reads<M: Model + 'static>(
-        &self,
-        model: M,
-        final_from: impl FnOnce() -> Option<u64> + 'static,
-    ) -> History<M> {
         let history = History::new(model);
         let (stage, checked) = (self.clone(), history.clone());
         self.context.evidence.add_final_check(move || {
             let evidence = &stage.context.evidence;
             stage.context.record_history(&checked);
             let failures =
-                checked.check(final_from(), &evidence.disks(), |dispute| evidence.keep_dispute(dispute));
+                checked.check(stage.context.faults.storm_ended_at(), &evidence.disks(), |dispute| {
+                    evidence.keep_dispute(dispute)
+                });
             let is_decided = failures.iter().all(|failure| failure.verdict != Verdict::Undecided);
             if is_decided && checked.answered() > 0 {
-                evidence.check_ran("the history (linearizable)");
+                evidence.check_ran(&super::history::rules().title());
             }
             failures
         });

@@ -24,9 +24,7 @@ use stormglass_check::printed::{
     Decoder, Described, Fields, Line, Role, error_text, looks_like_answer, requested_steps, with_answer,
 };
 use stormglass_harness::internal::cluster::{CatchUp, OpMeter, Purpose};
-use stormglass_harness::internal::history::{
-    CheckVerdict, Checker, Misfit, OpenCall, RunHistory, attempt_of,
-};
+use stormglass_harness::internal::history::{Checker, Misfit, OpenCall, RunHistory, attempt_of};
 use stormglass_harness::internal::recovery::{Attempt, RequestClass};
 use stormglass_harness::internal::workloads::store::rare_operations;
 use stormglass_harness::internal::{Failure, printable};
@@ -85,10 +83,8 @@ impl Log {
         meter: Rc<OpMeter>,
     ) -> Log {
         let checker: Checker = Box::new(|rules, operations, clients| {
-            let broken = |why: String| {
-                CheckVerdict::Failed(Failure::new(Verdict::Broken, invalid(&why)).into()).into()
-            };
-            guard::suspend(|| check.decide(rules, operations, clients)).unwrap_or_else(broken)
+            let broken = |why: String| Failure::new(Verdict::Broken, invalid(&why)).into();
+            guard::suspend(|| check.decide(rules, operations, clients)).map_err(broken)
         });
         let decoder = Decoder::new(check);
         let history = RunHistory::open(stage, decoder.rules.clone(), Some(checker), Rc::default());

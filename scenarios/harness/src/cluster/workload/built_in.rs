@@ -1,13 +1,19 @@
 //! The built-in workloads of a Rust cluster test. Each joins a generator, a codec and a checker from `workloads`.
 
+use stormglass_checker::decide::Decider;
+use stormglass_checker::models::append_list::AppendList;
+use stormglass_checker::models::kv::Kv;
 use stormglass_checker::transactions::Isolation;
-use stormglass_checker::workloads;
+use stormglass_checker::workloads::Workload::{Kafka, TxnListAppend};
+use stormglass_checker::{Model, Operation, workloads};
 
 use crate::cluster::Workload;
-use crate::history::{BuiltIn, Level, ModelName, ScanRule};
+use crate::cluster::run_history::Checker;
+use crate::history::{BuiltIn, Checked, Level, ModelName, ScanRule};
+use crate::workloads::checking::check_workload;
 use crate::workloads::generator::{Op, OpMix};
-use crate::workloads::kv::{FewKeys, KvCodec, KvOp, generator};
-use crate::workloads::list::{ListCodec, ListOp};
+use crate::workloads::kv::{self, FewKeys, KvCodec, KvOp, generator};
+use crate::workloads::list::{self, ListCodec, ListOp};
 use crate::workloads::logs::{LogCodec, LogGenerator, LogOp, Message};
 use crate::workloads::store::{
     Feature, StoreCodec, StoreGenerator, StoreOp, StoreReply, named, rare_operations,
@@ -22,11 +28,7 @@ impl Workload<KvOp, Option<String>> {
     /// Most operations compete for a few keys. Some keys are written only once, because an overwrite would hide a lost
     /// write. The final reads get every key that was written.
     pub fn kv() -> Self {
-        let mut workload =
-            Workload::untyped(generator(), KvCodec, BuiltIn::Model(ModelName::Kv), Level::Linearizable);
-        // Keep the form of digests and exports that users' findings and scripts rely on.
-        workload.rules.has_typed_format = true;
-        workload
+        Workload::untyped(generator(), KvCodec, of_kv(), Level::Linearizable)
     }
 
     /// Creates the operations of [`kv`](Workload::kv), and checks them at a weaker level. The final reads must still
@@ -40,7 +42,7 @@ impl Workload<KvOp, Option<String>> {
             Consistency::MonotonicWrites => Level::MonotonicWrites,
             Consistency::WritesFollowReads => Level::WritesFollowReads,
         };
-        Workload::untyped(generator(), KvCodec, BuiltIn::Model(ModelName::Kv), level).distinctive_values()
+        Workload::untyped(generator(), KvCodec, of_kv(), level).distinctive_values()
     }
 
     /// Restricts [`kv`](Workload::kv) or [`kv_at`](Workload::kv_at) to `count` keys, from `k0` on. With one key, it tests a
@@ -93,10 +95,8 @@ impl Workload<ListOp, Vec<u64>> {
             other => unreachable!("a list has no {other:?}"),
         };
         let generator = MappedGenerator::new(BasicGenerator::new(OpMix::Set), encode);
-        let checker = BuiltIn::Model(ModelName::AppendList);
-        let mut workload = Workload::untyped(generator, ListCodec, checker, Level::Linearizable);
-        workload.rules.has_typed_format = true;
-        workload
+        let checker = of_model(ModelName::AppendList, AppendList, list::for_model);
+        Workload::untyped(generator, ListCodec, checker, Level::Linearizable)
     }
 }
 
@@ -107,7 +107,7 @@ impl Workload<LogOp, Vec<Message>> {
     /// Each message must have one offset, and polls may lag but must not skip, repeat or reorder messages. In the end,
     /// each client must get every acknowledged message.
     pub fn logs() -> Self {
-        let checker = BuiltIn::Workload(workloads::Workload::Kafka);
+        let checker = of_workload(BuiltIn::Workload(Kafka), Kafka);
         let generator = LogGenerator::new(Values::Distinctive);
         Workload { may_block: true, ..Workload::untyped(generator, LogCodec, checker, Level::Linearizable) }
     }
@@ -123,7 +123,7 @@ impl Workload<StoreOp, StoreReply> {
         let supports: Vec<_> = supports.into_iter().collect();
         let codec = StoreCodec { rare: rare_operations(&supports) };
         let generator = MappedGenerator::new(StoreGenerator::new(supports, Values::Distinctive), named);
-        Workload::untyped(generator, codec, BuiltIn::Model(ModelName::Kv), Level::Linearizable)
+        Workload::untyped(generator, codec, of_kv(), Level::Linearizable)
     }
 
     /// Requires scans to be atomic, sorted, or both.
@@ -143,7 +143,34 @@ impl Workload<Vec<TxnOp>, Vec<Vec<u64>>> {
             Level::all_of(ModelName::ListAppend).into_iter().find(|level| level.isolation() == isolation);
         let level = level.expect("each isolation level has a name");
         let generator = MappedGenerator::new(BasicGenerator::new(OpMix::ListAppend), typed);
-        Workload::untyped(generator, TxnCodec, BuiltIn::Model(ModelName::ListAppend), level)
-            .distinctive_values()
+        Workload::untyped(
+            generator,
+            TxnCodec,
+            of_workload(BuiltIn::Model(ModelName::ListAppend), TxnListAppend),
+            level,
+        )
+        .distinctive_values()
     }
+}
+
+fn of_kv() -> (BuiltIn, Checker) {
+    of_model(ModelName::Kv, Kv::default(), kv::for_model)
+}
+
+fn of_model<M: Model + 'static>(
+    name: ModelName,
+    model: M,
+    typed: impl Fn(&workloads::Operation) -> Operation<M::Input, M::Output> + 'static,
+) -> (BuiltIn, Checker) {
+    let checker: Checker = Box::new(move |rules, operations, clients| {
+        let mut history = Vec::from_iter(operations.iter().map(&typed));
+        let level = rules.level.consistency().expect("these models have no transactions");
+        let decision = Decider::new(clients, rules.settings().budget).decide(&model, &mut history, level);
+        Ok(Checked::of(decision, &model, &history))
+    });
+    (BuiltIn::Model(name), checker)
+}
+
+fn of_workload(name: BuiltIn, workload: workloads::Workload) -> (BuiltIn, Checker) {
+    (name, Box::new(move |rules, operations, clients| check_workload(workload, rules, operations, clients)))
 }

@@ -1,26 +1,33 @@
-//! `Workload::custom` and `checked_by`, with which a Rust cluster test checks its history by a function of its own.
+//! The checks that a Rust cluster test brings itself: the model of `Workload::new`, or the function of `checked_by`.
 
-use std::cell::RefCell;
+use std::cell::{RefCell, RefMut};
 use std::fmt::Debug;
 use std::marker::PhantomData;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_checker::decide::Decider;
 use stormglass_checker::format::edn::Value;
-use stormglass_checker::workloads::Operation;
-use stormglass_checker::{Model, Next};
+use stormglass_checker::workloads::{Details, Operation};
+use stormglass_checker::{Model, Next, Returned};
 
-use super::{CheckMethod, Classify};
+use super::Classify;
 use crate::cluster::run_history::Checker;
 use crate::cluster::{Draw, Workload};
 use crate::history::line::{self, Fields};
-use crate::history::{CheckRules, CheckVerdict, Decision, Level};
+use crate::history::{CheckRules, Checked, Level};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
 use crate::recovery::DataAccess;
+use crate::story::history::is_blind_write;
+use crate::support::nanos;
 use crate::workloads::codec::Codec;
 
 /// The most characters of an operation or a reply in the trace.
 const SHOWN: usize = 200;
+
+const BUDGET_ADVICE: &str = "to shorten the search, partition the model: implement `Model::key`, and move on to new keys \
+    during the run. Also return `OpError::Refused` if an operation has certainly had no effect. `Workload::budget` \
+    allows more states";
 
 /// An operation in the history that [`Workload::checked_by`] gets.
 #[derive(Clone, Debug)]
@@ -58,8 +65,8 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
     pub fn custom(draw: impl FnMut(&mut Draw) -> Op + 'static, is_read: fn(&Op) -> bool) -> Self {
         let workload =
             Workload::new(UncheckedModel { is_read, reply: PhantomData }, draw).distinctive_values();
-        let codec = Rc::new(DebugCodec { classify: workload.classify.clone(), records: RefCell::default() });
-        Workload { checking: CheckMethod::Untyped { codec, checker: None }, ..workload }
+        let codec = Rc::new(DebugCodec { classify: workload.classify.clone(), records: Records::new() });
+        Workload { codec, checker: None, ..workload }
     }
 
     /// Replaces the check of the history. `check` gets all operations in the order of their calls, after each round of
@@ -69,37 +76,134 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
         claim: &str,
         check: impl Fn(&[Record<Op, Reply>]) -> Result<(), String> + 'static,
     ) -> Self {
-        let codec = Rc::new(DebugCodec { classify: self.classify.clone(), records: RefCell::default() });
+        let codec = Rc::new(DebugCodec { classify: self.classify.clone(), records: Records::new() });
         let kept = codec.clone();
         let checker: Checker = Box::new(move |rules, operations, _| {
-            // The codec has kept the typed operations, in the order of the untyped ones that have the times and flags.
-            let mut records = kept.records.borrow_mut();
-            for (record, operation) in records.iter_mut().zip(operations) {
-                record.client = operation.client;
-                record.is_refused = operation.has_failed();
-                record.is_final = operation.is_final;
-                record.called_at = Duration::from_nanos(operation.call);
-                record.ended_at = operation.returned_at().map(Duration::from_nanos);
-            }
-            decision(rules, check(&records))
+            check(&kept.records.stamped(operations)).map(|()| Checked::default()).map_err(|witness| {
+                let claim = rules.own_claim.clone().unwrap_or_default();
+                Failure::new(Verdict::Safety, Violation::new(ViolationKind::Claim.name(), claim, witness))
+                    .into()
+            })
         });
         let rules = CheckRules {
             checker: None,
             level: Level::Linearizable,
             own_claim: Some(claim.to_owned()),
             budget: None,
-            has_typed_format: false,
             ..self.rules
         };
-        Workload { checking: CheckMethod::Untyped { codec, checker: Some(checker) }, rules, ..self }
+        Workload { codec, checker: Some(checker), rules, ..self }
     }
 }
 
-fn decision(rules: &CheckRules, result: Result<(), String>) -> Decision {
-    let Err(witness) = result else { return Decision::default() };
-    let violation =
-        Violation::new(ViolationKind::Claim.name(), rules.own_claim.clone().unwrap_or_default(), witness);
-    CheckVerdict::Failed(Failure::new(Verdict::Safety, violation).into()).into()
+/// The typed operations of a history, in the order of its untyped ones, which have the times and flags.
+struct Records<Op, Reply>(RefCell<Vec<Record<Op, Reply>>>);
+
+impl<Op: Clone, Reply> Records<Op, Reply> {
+    fn new() -> Self {
+        Records(RefCell::default())
+    }
+
+    fn keep(&self, index: usize, op: &Op, reply: Option<Reply>) {
+        let mut records = self.0.borrow_mut();
+        let Some(record) = records.get_mut(index) else {
+            let (op, called_at) = (op.clone(), Duration::ZERO);
+            let record = Record {
+                client: 0,
+                op,
+                reply,
+                is_refused: false,
+                is_final: false,
+                called_at,
+                ended_at: None,
+            };
+            return records.push(record);
+        };
+        record.reply = reply;
+    }
+
+    fn stamped(&self, operations: &[Operation]) -> RefMut<'_, Vec<Record<Op, Reply>>> {
+        let mut records = self.0.borrow_mut();
+        for (record, operation) in records.iter_mut().zip(operations) {
+            record.client = operation.client;
+            record.is_refused = operation.has_failed();
+            record.is_final = operation.is_final;
+            record.called_at = Duration::from_nanos(operation.call);
+            record.ended_at = operation.returned_at().map(Duration::from_nanos);
+        }
+        records
+    }
+}
+
+/// Records the operations of the user's model as plain reads and writes, and keeps the originals for the check.
+pub(super) struct ModelCodec<M: Model> {
+    model: M,
+    records: Records<M::Input, M::Output>,
+}
+
+impl<M: Model<Input: Clone> + 'static> ModelCodec<M> {
+    pub(super) fn new(model: M) -> Self {
+        ModelCodec { model, records: Records::new() }
+    }
+
+    pub(super) fn checker(self: Rc<Self>) -> Checker {
+        Box::new(move |rules, operations, clients| {
+            let mut records = self.records.stamped(operations);
+            let mut records = Vec::from_iter(records.iter_mut().filter(|record| !record.is_refused));
+            // A reply need not be `Clone`, so the check borrows it from its record.
+            let mut history = Vec::from_iter(records.iter_mut().map(|record| {
+                stormglass_checker::Operation {
+                    client: record.client,
+                    input: record.op.clone(),
+                    call: nanos(record.called_at),
+                    returned: record
+                        .ended_at
+                        .map(nanos)
+                        .zip(record.reply.take())
+                        .map(|(at, output)| Returned { at, output }),
+                }
+            }));
+            let mut decision =
+                Decider::new(clients, rules.settings().budget).linearizable(&self.model, &mut history);
+            decision.remarks.extend(decision.limit.map(|_| BUDGET_ADVICE.to_owned()));
+            let checked = Checked::of(decision, &self.model, &history);
+            for (record, operation) in records.into_iter().zip(history) {
+                record.reply = operation.returned.map(|returned| returned.output);
+            }
+            Ok(checked)
+        })
+    }
+}
+
+impl<M: Model<Input: Clone>> Codec<M::Input, M::Output> for ModelCodec<M> {
+    fn request(&self, op: &M::Input) -> Operation {
+        let mut request =
+            Operation::new(0, if self.model.read_only(op, None) { "read" } else { "write" }, Value::Nil, 0);
+        request.key = self.model.key(op).map(|key| Value::Text(key.to_owned()));
+        let details: &mut Details = request.details.insert(Box::default());
+        details.name = self.model.describe(op, None).verb.to_owned();
+        request
+    }
+
+    /// The answer says only whether a write was refused, and whether its reply reveals something about the data.
+    fn answered(&self, op: &M::Input, reply: &M::Output) -> Result<Operation, &'static str> {
+        let answer = match self.model.read_only(op, Some(reply)) {
+            true if !self.model.read_only(op, None) => {
+                Value::Map(vec![(Value::Text("ok".to_owned()), Value::Bool(false))])
+            }
+            _ if is_blind_write(&self.model.role(op, Some(reply))) => Value::Nil,
+            _ => Value::Int(1),
+        };
+        Ok(self.request(op).ok(0, answer))
+    }
+
+    fn describe(&self, op: &M::Input, reply: Option<&M::Output>) -> String {
+        self.model.describe(op, reply).to_string()
+    }
+
+    fn keep(&self, index: usize, op: &M::Input, reply: Option<M::Output>) {
+        self.records.keep(index, op, reply);
+    }
 }
 
 /// Tells the generator which operations are reads. Nothing is checked against it.
@@ -133,7 +237,7 @@ impl<Op: Debug, Reply: Debug> Model for UncheckedModel<Op, Reply> {
 /// Records operations as their `Debug` text, and keeps the originals for the user's check.
 struct DebugCodec<Op, Reply> {
     classify: Classify<Op>,
-    records: RefCell<Vec<Record<Op, Reply>>>,
+    records: Records<Op, Reply>,
 }
 
 impl<Op, Reply> DebugCodec<Op, Reply> {
@@ -158,20 +262,7 @@ impl<Op: Clone + Debug, Reply: Debug> Codec<Op, Reply> for DebugCodec<Op, Reply>
     }
 
     fn keep(&self, index: usize, op: &Op, reply: Option<Reply>) {
-        let mut records = self.records.borrow_mut();
-        match records.get_mut(index) {
-            Some(record) => record.reply = reply,
-            // `checked_by` fills in the client, the flags and the times before each check.
-            None => records.push(Record {
-                client: 0,
-                op: op.clone(),
-                reply,
-                is_refused: false,
-                is_final: false,
-                called_at: Duration::ZERO,
-                ended_at: None,
-            }),
-        }
+        self.records.keep(index, op, reply);
     }
 }
 

@@ -2,7 +2,7 @@
 
 pub(crate) mod built_in;
 pub(crate) mod custom;
-pub(crate) mod untyped;
+mod history;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,20 +10,19 @@ use std::rc::Rc;
 
 use stormglass_checker::{Model, Phrase};
 
-use self::untyped::UntypedHistory;
+use self::custom::ModelCodec;
+use self::history::OpHistory;
 use super::Anomaly;
-use super::engine::{OpEnding, Purpose, ReplyEffect, ReplyTally};
+use super::engine::ReplyTally;
 use super::run_history::{Checker, RunHistory};
+use crate::Stage;
 use crate::history::{BuiltIn, CheckRules, Level, Producer};
 use crate::recovery::{DataAccess, OpCategory, OperationKind, ProbeOp};
-use crate::story::history::is_blind_write;
 use crate::support::SmallRng;
 use crate::workloads::Generate;
-use crate::workloads::checking::decide;
 use crate::workloads::codec::Codec;
 use crate::workloads::generator::Bias;
 use crate::workloads::values::{Values, distinctive};
-use crate::{Call, History, Stage};
 
 /// How often the user's generator is asked for an operation that suits a probe.
 const MAX_DRAWS: usize = 200;
@@ -48,7 +47,9 @@ pub struct Workload<Op, Reply> {
     pub(crate) rules: CheckRules,
     /// Whether a correct system may leave an operation unanswered until another one is performed.
     pub(crate) may_block: bool,
-    pub(crate) checking: CheckMethod<Op, Reply>,
+    pub(crate) codec: Rc<dyn Codec<Op, Reply>>,
+    /// Without a checker, only convergence is checked.
+    pub(crate) checker: Option<Checker>,
 }
 
 pub(crate) type Classify<Op> = Rc<dyn Fn(&Op) -> OperationClass>;
@@ -60,18 +61,6 @@ pub(crate) struct OperationClass {
     /// The length of the large value that it writes, or else 0.
     pub(crate) large_bytes: usize,
 }
-
-/// How a history is recorded and checked.
-pub(crate) enum CheckMethod<Op, Reply> {
-    /// In the types of the user's model, against which it must be linearizable.
-    Model(OpenHistory<Op, Reply>),
-    /// As the untyped operations that story files have too. Without a checker, only convergence is checked.
-    Untyped { codec: Rc<dyn Codec<Op, Reply>>, checker: Option<Checker> },
-}
-
-/// A function that creates the history of a run. Its last argument is the budget of the check.
-type OpenHistory<Op, Reply> =
-    Box<dyn FnOnce(&Stage, SharedTally, Option<u64>) -> Box<dyn OpHistory<Op, Reply>>>;
 
 /// The random choices for one operation. `shrink` can leave out an operation without changing the others.
 #[derive(Debug)]
@@ -129,21 +118,15 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         };
         let classifier = model.clone();
         let classify = Rc::new(move |op: &Op| classify(&classifier, op));
-        let open_history: OpenHistory<Op, Reply> = Box::new(move |stage, tally, budget| {
-            let answers = tally.clone();
-            let unchecked = History::new(model.clone());
-            let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
-            let history = stage.history_with_final_reads(model, final_from);
-            history.set_budget(budget);
-            Box::new(TypedHistory { stage: stage.clone(), history, unchecked, tally })
-        });
+        let codec = Rc::new(ModelCodec::new(model));
         Workload {
             generator: Box::new(generator),
             final_reads: None,
             classify,
             rules: CheckRules::new(Producer::RustTest, None, Level::Linearizable),
             may_block: true,
-            checking: CheckMethod::Model(open_history),
+            checker: Some(codec.clone().checker()),
+            codec,
         }
     }
 
@@ -183,7 +166,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     pub(crate) fn untyped(
         generator: impl Generate<Op, Reply> + 'static,
         codec: impl Codec<Op, Reply> + 'static,
-        checker: BuiltIn,
+        (name, checker): (BuiltIn, Checker),
         level: Level,
     ) -> Self {
         let codec = Rc::new(codec);
@@ -192,9 +175,10 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             generator: Box::new(generator),
             final_reads: None,
             classify: Rc::new(move |op| OperationClass::of(&classifier.request(op))),
-            rules: CheckRules::new(Producer::RustTest, Some(checker), level),
+            rules: CheckRules::new(Producer::RustTest, Some(name), level),
             may_block: false,
-            checking: CheckMethod::Untyped { codec, checker: Some(Box::new(decide)) },
+            codec,
+            checker: Some(checker),
         }
     }
 
@@ -206,23 +190,22 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         checks_convergence: bool,
     ) -> Result<ActiveWorkload<Op, Reply>, String> {
         validate(&self.rules)?;
-        let history = match self.checking {
-            CheckMethod::Model(open) => open(stage, tally, self.rules.budget),
-            _ if self.rules.budget.is_some() && self.rules.model().is_none() => {
-                return Err(
-                    "`budget` limits a search, which the check of this workload does not make".to_owned()
-                );
-            }
-            CheckMethod::Untyped { checker: None, .. } if !checks_convergence => {
-                return Err("`Workload::custom` needs `checked_by`, or a cluster with `converges`".to_owned());
-            }
-            CheckMethod::Untyped { codec, checker } => {
-                tally.borrow_mut().rare = codec.rare();
-                let history = RunHistory::open(stage, self.rules, checker, tally);
-                Box::new(UntypedHistory { stage: stage.clone(), history, codec, classify: self.classify })
-            }
-        };
+        if self.rules.budget.is_some() && self.rules.model().is_none() && !self.has_own_model() {
+            return Err("`budget` limits a search, which the check of this workload does not make".to_owned());
+        }
+        if self.checker.is_none() && !checks_convergence {
+            return Err("`Workload::custom` needs `checked_by`, or a cluster with `converges`".to_owned());
+        }
+        tally.borrow_mut().rare = self.codec.rare();
+        let untyped = RunHistory::open(stage, self.rules, self.checker, tally);
+        let history = OpHistory { stage: stage.clone(), untyped, codec: self.codec, classify: self.classify };
         Ok(ActiveWorkload { generator: RefCell::new(self.generator), final_reads: self.final_reads, history })
+    }
+}
+
+impl<Op, Reply> Workload<Op, Reply> {
+    pub(crate) fn has_own_model(&self) -> bool {
+        self.rules.has_own_model() && self.checker.is_some()
     }
 }
 
@@ -251,7 +234,7 @@ fn classify<M: Model>(model: &M, input: &M::Input) -> OperationClass {
 pub(crate) struct ActiveWorkload<Op, Reply> {
     pub(crate) generator: RefCell<Box<dyn Generate<Op, Reply>>>,
     pub(crate) final_reads: Option<Vec<Op>>,
-    pub(crate) history: Box<dyn OpHistory<Op, Reply>>,
+    pub(crate) history: OpHistory<Op, Reply>,
 }
 
 /// Draws operations with the user's function, and remembers those that can serve as probes and final reads.
@@ -327,101 +310,3 @@ impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for UserGenerator<M> 
 
 /// What the phases and the check need to know about a history.
 pub(crate) type SharedTally = Rc<RefCell<ReplyTally>>;
-
-/// The history of a cluster test in Rust, in the types of its workload.
-///
-/// A client reports each operation with `call`, then with `set_session` for each server that it tries, and at last with
-/// `answer` or `fail`, unless the outcome is unknown. All get the same purpose. A reply of the wrong form ends the run.
-/// `is_valid` and `reopen` come between two rounds of final reads, and `record_end` comes last.
-pub(crate) trait OpHistory<Op, Reply> {
-    fn classify(&self, op: &Op) -> OperationClass;
-
-    /// Describes the latest operation of a client, which had this purpose, with its answer if it has one.
-    fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String>;
-    fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call;
-    fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> OpEnding;
-    /// Records that a call has certainly had no effect.
-    fn fail(&self, call: Call, purpose: Purpose);
-    /// Records the connection that has carried a call.
-    fn set_session(&self, _: &Call, _session: u64, _: Purpose) {}
-    /// Returns whether the latest final read of a client lacks a write that its replica may still get.
-    fn is_behind(&self, _client: &str) -> bool {
-        false
-    }
-    /// Records that a replica has not caught up in time.
-    fn note_overdue(&self) {}
-    /// Turns the final reads so far into ordinary ones.
-    fn reopen(&self) {}
-    /// Returns whether the history so far passes its check. No operation may be in flight.
-    fn is_valid(&self) -> bool;
-    /// Adds the summary of the history to the evidence.
-    fn record_end(&self);
-}
-
-/// The history of the user's own model, whose operations have no untyped form.
-struct TypedHistory<M: Model> {
-    stage: Stage,
-    history: History<M>,
-    /// The probes that only the trace shows.
-    unchecked: History<M>,
-    tally: SharedTally,
-}
-
-impl<M: Model> TypedHistory<M> {
-    fn history_for(&self, purpose: Purpose) -> &History<M> {
-        if purpose.is_checked() { &self.history } else { &self.unchecked }
-    }
-}
-
-impl<M: Model<Input: Clone>> OpHistory<M::Input, M::Output> for TypedHistory<M> {
-    fn classify(&self, input: &M::Input) -> OperationClass {
-        self.history.with_model(|model| classify(model, input))
-    }
-
-    fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String> {
-        self.history_for(purpose).describe_latest(client)
-    }
-
-    fn call(&self, client: &str, input: &M::Input, purpose: Purpose) -> Call {
-        let now = self.stage.world().now();
-        if purpose == Purpose::Workload {
-            self.history.with_model(|model| {
-                let name = model.describe(input, None).verb;
-                self.tally.borrow_mut().call(name, !model.read_only(input, None), now);
-            });
-        }
-        self.history_for(purpose).call(client, input.clone())
-    }
-
-    fn answer(&self, call: Call, input: &M::Input, output: M::Output, purpose: Purpose) -> OpEnding {
-        let phase = self.stage.world().activity(|activity| activity.phase);
-        // A blind write's reply reveals nothing about the data. Given a reply, `read_only` says that nothing changed.
-        let effect = self.history.with_model(|model| {
-            let effect = ReplyEffect {
-                observes: !is_blind_write(&model.role(input, Some(&output))),
-                changes: !model.read_only(input, None),
-                is_refusal: model.read_only(input, Some(&output)),
-            };
-            if purpose == Purpose::Workload {
-                self.tally.borrow_mut().answer(model.describe(input, None).verb, effect, phase);
-            }
-            effect
-        });
-        self.history_for(purpose).returned(call, output);
-        if effect.changes && effect.is_refusal { OpEnding::Declined } else { OpEnding::Answered }
-    }
-
-    fn fail(&self, call: Call, purpose: Purpose) {
-        self.history_for(purpose).withdraw(call);
-    }
-
-    fn is_valid(&self) -> bool {
-        self.history.check(None, &Default::default(), |_| {}).is_empty()
-    }
-
-    fn record_end(&self) {
-        let counted = self.history.answers();
-        let answers = self.tally.borrow().evidence(counted.writes, counted.unread_writes);
-        self.stage.context().evidence.set_answers(Some(answers));
-    }
-}

@@ -103,7 +103,9 @@ impl CampaignPage<'_> {
             status: overview.change,
             facts: overview.report_facts(),
             headline: match failure.identity {
-                FailureSignature::Check { .. } => report::headline(&outcome.focused_on(failure)),
+                FailureSignature::Check { .. } | FailureSignature::Rule { .. } => {
+                    report::headline(&outcome.focused_on(failure))
+                }
                 _ => overview.title.clone(),
             },
             witness: report::witness(&failure.violation).join("\n"),

@@ -95,7 +95,7 @@ impl RunContext {
         }
 
         let outage = self.clients.storm_ended_at().and_then(|end| history.outage_since(end));
-        // A cluster test finds outages with its own probes, which the history may lack.
+        // A cluster test finds outages with its own probes, which a further history may lack.
         let outage = if self.faults.has_workload() { None } else { outage };
         self.evidence.add_history(history.answers(), history.has_read_after_fault(), outage);
     }

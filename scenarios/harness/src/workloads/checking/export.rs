@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use stormglass_checker::ClientNames;
+use stormglass_checker::export::Export;
 use stormglass_checker::workloads::Outcome;
 
 use super::scans::WrongScans;
@@ -57,7 +57,6 @@ pub(crate) fn write(history: &Recorder, rules: &CheckRules, context: &CheckConte
     let mut note = HistoryNote {
         complete: context.is_complete(),
         may_lag: context.completeness != Completeness::Settled,
-        final_from: context.final_from,
         allow: rules.allowed(),
         extra_entry,
         unsorted_scan: unsorted,
@@ -65,14 +64,9 @@ pub(crate) fn write(history: &Recorder, rules: &CheckRules, context: &CheckConte
         arguments: rules.arguments(),
         ..HistoryNote::default()
     };
-    // In this format, the lines identify clients by number.
-    if rules.has_typed_format {
-        note.name_clients(&history.clients);
-    }
     let mut lines = String::new();
     for operation in rules.convert(&history.operations).iter() {
         if operation.is_final
-            && !rules.has_typed_format
             && let Some(client) = history.clients.get(operation.client)
         {
             note.final_reads.entry(client.to_owned()).or_default().insert(operation.call);
@@ -84,6 +78,14 @@ pub(crate) fn write(history: &Recorder, rules: &CheckRules, context: &CheckConte
     note.file(&lines)
 }
 
+/// Returns the text of the file for a history in the types of its model.
+pub(crate) fn write_typed(Export { arguments, lines, clients, .. }: Export) -> String {
+    // These are the arguments for `stormglass check`. A model that the command lacks gets a placeholder.
+    let arguments = arguments.unwrap_or_else(|| vec!["--model-program".into(), "PROGRAM".into()]);
+    let clients = clients.iter().map(|(number, name)| (number.to_string(), name.to_owned())).collect();
+    HistoryNote { complete: true, arguments, clients, ..HistoryNote::default() }.file(&lines)
+}
+
 impl HistoryNote {
     /// The format number of the file.
     pub const FORMAT: u32 = 1;
@@ -92,7 +94,7 @@ impl HistoryNote {
     pub const COMMAND: &'static str = "# stormglass check FILE ";
 
     /// Returns the whole file.
-    pub(crate) fn file(mut self, lines: &str) -> String {
+    fn file(mut self, lines: &str) -> String {
         self.operations = lines.lines().filter(|line| line.starts_with('{')).count();
         let arguments =
             self.arguments.iter().map(|argument| shell_word(argument)).collect::<Vec<_>>().join(" ");
@@ -100,22 +102,6 @@ impl HistoryNote {
         let note = serde_json::json!(self);
         let (format, command) = (Self::FORMAT, Self::COMMAND);
         format!("{HISTORY_HEADER}{format}, virtual nanoseconds\n#: {note}\n{command}{arguments}\n{lines}")
-    }
-
-    pub(crate) fn name_clients(&mut self, names: &ClientNames) {
-        for (number, name) in names.iter() {
-            self.clients.insert(number.to_string(), name.to_owned());
-        }
-    }
-
-    pub fn client_names(&self) -> ClientNames {
-        let mut names = ClientNames::default();
-        for (number, name) in &self.clients {
-            if let Ok(number) = number.parse() {
-                names.insert(number, name);
-            }
-        }
-        names
     }
 
     pub fn circumstances(&self) -> CheckContext {
@@ -147,7 +133,8 @@ impl HistoryNote {
         {
             operation.outcome = Outcome::Failed { at };
         }
-        operation.client = history.number_from_file(self.clients.get(&client).unwrap_or(&client));
+        let unnamed = if client.parse::<u64>().is_ok() { format!("c{client}") } else { client.clone() };
+        operation.client = history.number_from_file(self.clients.get(&client).unwrap_or(&unnamed));
         operation.line = number;
         let final_reads = history.clients.get(operation.client).and_then(|name| self.final_reads.get(name));
         operation.is_final |= final_reads.is_some_and(|calls| calls.contains(&operation.call));

@@ -5,28 +5,27 @@
 //!                 └► export ► `stormglass check` ┘
 //! ```
 //!
-//! [`check`] converts the operations as their [workload](crate::workloads) requires, and hands them to a checker, which
-//! is a callback: `checkers` has those of Rust tests, and the crate `stormglass-check` has all others.
+//! [`check`] converts the operations as their [workload](crate::workloads) requires, and hands them to a callback that
+//! knows their model. That callback and `stormglass check` get the verdict and its words from the checker's `decide`.
 
-mod checkers;
 pub(crate) mod export;
 pub(crate) mod scans;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use stormglass_checker::decide::Conclusion;
 use stormglass_checker::transactions::Phenomenon;
-use stormglass_checker::workloads::{Kind, Operation, Workload};
+use stormglass_checker::workloads::{self, Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, CollectByInsert};
 
-pub use self::checkers::{decide, describe_anomaly};
 pub use self::export::HistoryNote;
 use self::scans::WrongScans;
 use super::logs;
 use crate::history::dispute::{Contradiction, Dispute};
 use crate::history::{
-    CheckRules, CheckVerdict, Decision, FoundAnomaly, IndexedOp, Level, ModelName, Producer, Recorder,
-    ServerDisks, changes, read_back,
+    CheckRules, Checked, FoundAnomaly, IndexedOp, Level, ModelName, Producer, Recorder, ServerDisks, changes,
+    read_back,
 };
 use crate::outcome::{Failure, FailureSignature, Verdict};
 
@@ -47,7 +46,7 @@ pub enum Completeness {
 pub struct CheckContext {
     pub(crate) completeness: Completeness,
     pub(crate) storm_ended_at: Option<u64>,
-    /// The time from which reads show the final state, even if some have no answer. By default it is inferred.
+    /// The time from which reads show the final state, if an export has it instead of marks on those reads.
     pub(crate) final_from: Option<u64>,
     /// The mistakes of scans that an exported history notes in its header, since it stores each scan as single gets.
     pub(crate) wrong_scans: WrongScans,
@@ -65,6 +64,9 @@ impl From<Completeness> for CheckContext {
         Self { completeness, ..Self::default() }
     }
 }
+
+/// What a checker has found, or a failure in its own words, such as that of an invalid operation.
+pub type CheckerResult = Result<Checked, Box<Failure>>;
 
 /// The result of [`check`].
 #[derive(Default)]
@@ -86,7 +88,7 @@ pub fn check(
     history: &Recorder,
     rules: &CheckRules,
     context: &CheckContext,
-    checker: &mut dyn FnMut(&[Operation]) -> Decision,
+    checker: &mut dyn FnMut(&[Operation]) -> CheckerResult,
 ) -> CheckResult {
     if rules.needs_complete_history() && !context.is_complete() {
         return CheckResult::default();
@@ -96,15 +98,24 @@ pub fn check(
     if !checked.iter().all(|op| rules.is_for_checker(op)) {
         checked.to_mut().retain(|op| rules.is_for_checker(op));
     }
-    let mut decision = checker(&checked);
-    let dispute = dispute_of(&mut decision, &checked, rules);
-    // The checker could not read an operation, for example.
-    let is_unusable = matches!(decision.conclusion, CheckVerdict::Failed(_));
+    let mut found = match checker(&checked) {
+        Ok(found) => found,
+        Err(failure) => {
+            let is_decided = failure.verdict == Verdict::Safety;
+            return CheckResult { failures: vec![*failure], is_decided, ..CheckResult::default() };
+        }
+    };
+    let dispute = dispute_of(&mut found, &checked, rules);
     let final_from = context.final_from.or_else(|| final_reads_from(&history.operations, context));
-    let mut result = CheckResult { dispute, ..CheckResult::of(decision, rules, final_from, &context.disks) };
-    if is_unusable {
-        return result;
-    }
+    let allowed = found.decision.found.iter().filter(|anomaly| !anomaly.is_violation);
+    let mut result = CheckResult {
+        failures: found.failures(rules, final_from, &context.disks),
+        further: Vec::new(),
+        allowed: allowed.map(FoundAnomaly::of).collect(),
+        remarks: found.decision.remarks,
+        is_decided: found.decision.conclusion != Conclusion::Undecided,
+        dispute,
+    };
     result.read_back(&converted, &history.clients, rules, context.completeness);
     result.explain_loss(&converted, &history.clients, rules, context);
     if rules.model() == Some(ModelName::Kv) {
@@ -120,20 +131,33 @@ pub fn check(
     result
 }
 
-/// Returns what a run's report shows of a violation. Adds a remark to `decision` if its witness cites a part of a scan.
-fn dispute_of(decision: &mut Decision, checked: &[Operation], rules: &CheckRules) -> Option<Dispute> {
-    let CheckVerdict::Violated(witness) = &decision.conclusion else { return None };
+/// Runs the checker of a workload of Maelstrom or Jepsen.
+pub fn check_workload(
+    workload: Workload,
+    rules: &CheckRules,
+    history: &[Operation],
+    clients: &ClientNames,
+) -> CheckerResult {
+    let mut settings = rules.settings();
+    settings.clients = clients.clone();
+    match workloads::check(workload, history, &settings) {
+        Ok(report) => Ok(report.decision().into()),
+        Err(error) => Err(rules.malformed(format!("{}: {error}", history[error.operation])).into()),
+    }
+}
+
+/// Returns what a run's report shows of a violation. Adds a remark to `found` if its witness cites a part of a scan.
+fn dispute_of(found: &mut Checked, checked: &[Operation], rules: &CheckRules) -> Option<Dispute> {
     // A history from a file has no report.
-    if rules.producer == Producer::File {
-        return None;
-    }
-    let contradiction = std::mem::take(&mut decision.contradiction).with_headline_of(witness);
+    let contradiction = found.contradiction().filter(|_| rules.producer != Producer::File)?;
     if rules.is_linearizable_kv() {
-        decision.remarks.extend(scans::remark_on_parts(&contradiction.operations, checked));
+        found.decision.remarks.extend(scans::remark_on_parts(&contradiction.operations, checked));
     }
-    // Untyped operations would treat a list as a set, so use the model's view of them, which keeps the order.
-    if rules.model() == Some(ModelName::AppendList) && decision.entries.len() == checked.len() {
-        return Some(Dispute::new(&decision.entries, contradiction));
+    // Untyped operations would treat a list as a set, and do not have the values of the user's model.
+    if rules.has_own_model()
+        || rules.model() == Some(ModelName::AppendList) && found.entries.len() == checked.len()
+    {
+        return Some(Dispute::new(&found.entries, contradiction));
     }
     Some(Dispute::of_workload(&rules.as_reads_and_writes(checked), contradiction))
 }
@@ -180,13 +204,6 @@ impl CheckRules {
 }
 
 impl CheckResult {
-    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>, disks: &ServerDisks) -> Self {
-        let failures = decision.failures(rules, final_from, disks);
-        let Decision { allowed, remarks, .. } = decision;
-        let is_decided = failures.iter().all(|failure| failure.verdict == Verdict::Safety);
-        Self { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
-    }
-
     /// Compares the final reads of a converted history with its acknowledged writes. What they lack becomes an allowed
     /// anomaly or a further failure, unless the checker has reported it already.
     pub fn read_back(

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use stormglass_checker::decide::{Conclusion, Decider};
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::kv::{Input, Kv, Output};
 use stormglass_checker::workloads::{Operation, Outcome};
@@ -16,14 +17,10 @@ use crate::history::access::canonical;
 use crate::history::dispute::{Contradiction, Dispute};
 use crate::history::index::{HistoryIndex, NEVER};
 use crate::history::line::has_output;
-use crate::history::{CheckRules, IndexedOp, Recorder, ScanRule};
-use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
+use crate::history::{CheckRules, IndexedOp, Recorder, ScanFault, ScanRule};
+use crate::outcome::Failure;
 use crate::workloads::kv::{KvOperation, for_model};
 use crate::workloads::store::{MAX_SCANNED, scanned_keys};
-
-const RANGE_CLAIM: &str = "a scan returns only keys of its range, and each at most once";
-const SORTED_CLAIM: &str = "a scan returns its keys in ascending order";
-const ATOMIC_CLAIM: &str = "a scan reads all its keys at one instant";
 
 pub(crate) fn spans_keys(operation: &Operation) -> bool {
     matches!(&*operation.f, "scan" | "clear")
@@ -137,13 +134,9 @@ impl WrongScans {
 
     pub(crate) fn failures(self, rules: &CheckRules) -> impl Iterator<Item = Failure> {
         let unsorted = if rules.scans.contains(&ScanRule::Sorted) { self.unsorted } else { None };
-        let extra = self.extra_entry.map(|witness| failure(RANGE_CLAIM, witness));
-        extra.into_iter().chain(unsorted.map(|witness| failure(SORTED_CLAIM, witness)))
+        let extra = self.extra_entry.map(|witness| ScanFault::Range.failure(witness));
+        extra.into_iter().chain(unsorted.map(|witness| ScanFault::Order.failure(witness)))
     }
-}
-
-fn failure(claim: &str, witness: String) -> Failure {
-    Failure::new(Verdict::Safety, Violation::new(ViolationKind::Claim.name(), claim, witness))
 }
 
 /// Checks that scans are atomic, if the rules require it. The caller has found each key linearizable by itself.
@@ -168,19 +161,20 @@ pub(crate) fn check_atomicity(
     };
     for keys in connected_keys(&batches, &typed) {
         let of_keys = batches.iter().filter(|batch| keys.contains(&typed[batch[0]].input.key().as_str()));
-        let history: Vec<_> = of_keys.map(as_operation).collect();
+        let mut history: Vec<_> = of_keys.map(as_operation).collect();
         let model = SeveralKeys { keys, parts: &typed };
-        match checker::check(&model, &history, Budget::default()) {
-            checker::Verdict::Linearizable { .. } => {}
-            checker::Verdict::Undecided { explored, why } => {
-                let why = format!("it is unknown whether scans are atomic: {}", why.after(explored));
-                result.failures = vec![rules.undecided(&why)];
+        let decision = Decider::new(clients, Budget::default()).linearizable(&model, &mut history);
+        let sentence = decision.sentence.unwrap_or_default();
+        match decision.conclusion {
+            Conclusion::Holds => {}
+            Conclusion::Undecided => {
+                result.failures =
+                    vec![rules.undecided(&format!("it is unknown whether scans are atomic: {sentence}"))];
             }
-            checker::Verdict::NotLinearizable(found) => {
-                let sentence =
-                    checker::Explainer::new(&model, &history).clients(clients.clone()).explain(&found);
-                result.further.push(failure(ATOMIC_CLAIM, sentence));
-                let cited = found.operations.iter().flat_map(|at| &history[*at].input).copied().collect();
+            Conclusion::Violated => {
+                result.further.push(ScanFault::Atomicity.failure(sentence));
+                let cited =
+                    decision.contradiction.iter().flat_map(|at| &history[*at].input).copied().collect();
                 result.dispute = Some(Dispute::of_workload(parts, Contradiction::among(cited)));
                 return;
             }

@@ -134,6 +134,7 @@ fn candidates<'a>(
         // In a checker's message, short words name clients, transactions and anomalies rather than values.
         FailureSignature::Anomaly { .. }
         | FailureSignature::History { .. }
+        | FailureSignature::Rule { .. }
         | FailureSignature::Check { verdict: Verdict::Safety, .. } => {
             values::words(witness).into_iter().filter(|word| word.len() > 4 && values::is_id(word)).collect()
         }

@@ -6,14 +6,14 @@ use std::time::Duration;
 use stormglass_checker::workloads::Operation;
 use stormglass_sim::guard::unguarded;
 
-use super::{Classify, OpHistory, OperationClass};
+use super::{Classify, OperationClass};
 use crate::cluster::VALID;
 use crate::cluster::engine::{OpEnding, Purpose};
 use crate::cluster::misfits::Misfit;
 use crate::cluster::run_history::{OpenCall, RunHistory, attempt_of};
 use crate::recovery::{Attempt, DataAccess};
 use crate::workloads::codec::Codec;
-use crate::{Call, Stage, Violation};
+use crate::{Stage, Violation};
 
 impl OperationClass {
     pub(crate) fn of(request: &Operation) -> OperationClass {
@@ -28,57 +28,59 @@ impl OperationClass {
     }
 }
 
-/// A history whose operations `codec` converts to those of the checker. A `Call` holds the index of its operation.
-pub(crate) struct UntypedHistory<Op, Reply> {
+/// The history of a cluster test in Rust, whose operations `codec` converts to those of the checker.
+///
+/// A client reports each operation with `call`, then with `set_session` for each server that it tries, and at last with
+/// `answer` or `fail`, unless the outcome is unknown. A reply of the wrong form ends the run.
+pub(crate) struct OpHistory<Op, Reply> {
     pub(crate) stage: Stage,
-    pub(crate) history: Rc<RunHistory>,
+    pub(crate) untyped: Rc<RunHistory>,
     pub(crate) codec: Rc<dyn Codec<Op, Reply>>,
     pub(crate) classify: Classify<Op>,
 }
 
 // `unguarded` runs a closure as code of the simulator, so that no thread is preempted while it borrows the history.
-impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
-    fn classify(&self, op: &Op) -> OperationClass {
+impl<Op, Reply> OpHistory<Op, Reply> {
+    pub(crate) fn classify(&self, op: &Op) -> OperationClass {
         unguarded(|| (self.classify)(op))
     }
 
-    fn describe_latest(&self, client: &str, _: Purpose) -> Option<String> {
-        unguarded(|| self.history.describe_latest(client))
+    pub(crate) fn describe_latest(&self, client: &str) -> Option<String> {
+        unguarded(|| self.untyped.describe_latest(client))
     }
 
-    fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call {
+    pub(crate) fn call(&self, client: &str, op: &Op, purpose: Purpose) -> OpenCall {
         unguarded(|| {
             let mut request = self.codec.request(op);
             // `final_from` is set once the final reads have begun.
             request.is_final =
-                purpose == Purpose::Workload && self.history.answers.borrow().final_from.is_some();
+                purpose == Purpose::Workload && self.untyped.answers.borrow().final_from.is_some();
             let text = self.codec.describe(op, None);
-            let index = self.history.call(client, request, text, None, purpose).index;
+            let call = self.untyped.call(client, request, text, None, purpose);
             // A probe that only the trace shows has no index in the checked history.
             if purpose.is_checked() {
-                self.codec.keep(index, op, None);
+                self.codec.keep(call.index, op, None);
             }
-            Call(index)
+            call
         })
     }
 
-    fn set_session(&self, call: &Call, session: u64, purpose: Purpose) {
-        unguarded(|| self.history.set_session(OpenCall { index: call.0, purpose }, session as u32));
+    pub(crate) fn set_session(&self, call: OpenCall, session: u64) {
+        unguarded(|| self.untyped.set_session(call, session as u32));
     }
 
-    fn answer(&self, Call(index): Call, op: &Op, reply: Reply, purpose: Purpose) -> OpEnding {
+    pub(crate) fn answer(&self, call: OpenCall, op: &Op, reply: Reply) -> OpEnding {
         let record = || match self.codec.answered(op, &reply) {
             Ok(answered) => {
-                let call = OpenCall { index, purpose };
-                self.history.answer(call, answered, self.codec.describe(op, Some(&reply)));
-                if purpose.is_checked() {
-                    self.codec.keep(index, op, Some(reply));
+                self.untyped.answer(call, answered, self.codec.describe(op, Some(&reply)));
+                if call.purpose.is_checked() {
+                    self.codec.keep(call.index, op, Some(reply));
                 }
-                self.history.attempt(call).ending
+                self.untyped.attempt(call).ending
             }
             Err(expected) => {
                 let witness = format!("the reply to `{}` must be {expected}", self.codec.describe(op, None));
-                self.history.misfits.add(Misfit {
+                self.untyped.misfits.add(Misfit {
                     operation: self.codec.request(op).f,
                     mistake: Violation::new("harness", VALID, &witness),
                     text: witness,
@@ -88,36 +90,25 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
         };
         unguarded(|| {
             let ending = record();
-            self.history.misfits.end_run_if_decided();
+            self.untyped.misfits.end_run_if_decided();
             ending
         })
     }
 
-    fn fail(&self, Call(index): Call, purpose: Purpose) {
-        unguarded(|| self.history.fail(OpenCall { index, purpose }));
+    pub(crate) fn fail(&self, call: OpenCall) {
+        unguarded(|| self.untyped.fail(call));
     }
 
-    fn is_behind(&self, client: &str) -> bool {
-        unguarded(|| self.history.is_behind(client))
+    pub(crate) fn is_behind(&self, client: &str) -> bool {
+        unguarded(|| self.untyped.is_behind(client))
     }
 
-    fn note_overdue(&self) {
-        self.history.note_overdue();
-    }
-
-    fn reopen(&self) {
-        self.history.reopen();
-    }
-
-    fn is_valid(&self) -> bool {
-        self.history.is_valid()
-    }
-
-    fn record_end(&self) {
+    /// Adds the summary of the history to the evidence.
+    pub(crate) fn record_end(&self) {
         // Check now, while the world still runs, so that a panic in the user's check is an ordinary failure.
-        if self.history.answers.borrow().is_complete() {
-            self.is_valid();
+        if self.untyped.answers.borrow().is_complete() {
+            self.untyped.is_valid();
         }
-        self.stage.context().evidence.set_answers(Some(self.history.evidence()));
+        self.stage.context().evidence.set_answers(Some(self.untyped.evidence()));
     }
 }
