@@ -53,7 +53,8 @@ async fn programs(stage: Stage) {
 async fn failures(stage: Stage) {
     let stream = stage.world().stream("cluster");
     let cluster = Cluster::new(&stage, stage.server_count(2, stream.below(3)), 1 + stream.below(3) as usize);
-    cluster.drive(1 + stream.below(2), 1 + stream.below(4), 5);
+    // A worker counts as failed only after a second, so the programs must last for several.
+    cluster.drive(1 + stream.below(2), 4 + stream.below(6), 5);
     let weather = Weather::lasting(Duration::from_millis(200), Duration::from_secs(10))
         .links()
         .partitions()
