@@ -29,6 +29,9 @@ pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a final read is tried again.
 pub const RETRY: Duration = Duration::from_secs(1);
 
+/// The longest such pause. The servers use CPU time while it lasts.
+const MAX_RETRY: Duration = Duration::from_secs(20);
+
 /// How long to retry an unanswered final read if servers have lost data, or if the adapter still seeks the leader.
 const READ_RETRY_TIME: Duration = Duration::from_secs(15);
 
@@ -142,6 +145,17 @@ enum FinalTask {
 /// The queue from which one adapter receives its final reads and probes.
 pub struct FinalTasks {
     queue: mpsc::UnboundedReceiver<FinalTask>,
+}
+
+/// Returns the pause before a final read that has failed for the time `waited` is tried again.
+///
+/// Each attempt may cost a process, so the pauses grow once the adapter has had time to find the leader. They shrink
+/// again towards the `deadline`, so that a server that recovers just in time is still asked.
+fn retry_pause(waited: Duration, deadline: Duration) -> Duration {
+    if waited < READ_RETRY_TIME {
+        return RETRY;
+    }
+    (waited.min(deadline.saturating_sub(waited)) / 2).clamp(RETRY, MAX_RETRY)
 }
 
 /// What the adapters of a run share.
@@ -333,7 +347,8 @@ impl Driver {
                 if is_answered && !adapter.should_read_again(&read) {
                     break;
                 }
-                sleep(RETRY).await;
+                let waited = world.now() - began;
+                sleep(if is_answered { RETRY } else { retry_pause(waited, self.plan.deadline) }).await;
                 if self.gives_up_reads(damage, is_answered, world.now() - began) {
                     return;
                 }
@@ -415,5 +430,20 @@ impl Driver {
     /// Returns whether some adapter has completed its reads of this round.
     pub(super) fn has_any_read(&self) -> bool {
         self.has_any_read.get()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hopeless_read_is_tried_rarely_but_up_to_the_deadline() {
+        let deadline = Duration::from_secs(300);
+        let next = |waited: &Duration| Some(*waited + retry_pause(*waited, deadline));
+        let attempts = std::iter::successors(Some(Duration::ZERO), next).take_while(|at| *at < deadline);
+        let attempts = Vec::from_iter(attempts);
+        assert!(attempts.len() < 40, "{attempts:?}");
+        assert!(attempts[attempts.len() - 3] > deadline - Duration::from_secs(5), "{attempts:?}");
     }
 }
