@@ -15,9 +15,20 @@ impl Decider<'_> {
         model: &M,
         history: &[Operation<M::Input, M::Output>],
     ) -> Decision {
+        // Sequential consistency implies the session guarantees. They need no search, and explain more exactly.
+        let of_sessions = || {
+            let is_of_register = |it: &Operation<M::Input, M::Output>| {
+                matches!(model.role(&it.input, it.output()), Role::Read(_) | Role::Write(_) | Role::Look)
+            };
+            let decision =
+                history.iter().all(is_of_register).then(|| self.sessions(model, history, &Guarantee::ALL));
+            decision.filter(|it| it.conclusion == Conclusion::Violated)
+        };
         let (explained, waiting) = match consistency::sequential(model, history, self.budget) {
             consistency::Verdict::Holds { order } => return Decision::holds(order),
-            consistency::Verdict::Undecided { explored, why } => return self.stopped(why, explored),
+            consistency::Verdict::Undecided { explored, why } => {
+                return of_sessions().unwrap_or_else(|| self.stopped(why, explored));
+            }
             consistency::Verdict::Violated { explained, waiting } => (explained, waiting),
         };
         let explainer = self.explainer(model, history);
@@ -27,18 +38,8 @@ impl Decider<'_> {
             0 => String::new(),
             more => format!(" or {more} more"),
         };
-        // Sequential consistency implies the session guarantees, whose violations have a more exact explanation.
-        let is_of_register = |it: &Operation<M::Input, M::Output>| {
-            matches!(model.role(&it.input, it.output()), Role::Read(_) | Role::Write(_) | Role::Look)
-        };
-        let of_sessions =
-            history.iter().all(is_of_register).then(|| self.sessions(model, history, &Guarantee::ALL));
-        let mut decision =
-            of_sessions.filter(|it| it.conclusion == Conclusion::Violated).unwrap_or_else(|| {
-                Decision::violated(
-                    "no order explains all operations and keeps the order of each client".to_owned(),
-                )
-            });
+        let general = "no order explains all operations and keeps the order of each client";
+        let mut decision = of_sessions().unwrap_or_else(|| Decision::violated(general.to_owned()));
         let length = count("operation", explained.len(), 0);
         *decision.sentence.get_or_insert_default() +=
             &format!("\nLongest consistent prefix: {length}. It cannot continue with {next}{more}.");

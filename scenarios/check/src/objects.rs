@@ -43,7 +43,7 @@ impl CheckSpec {
     /// Checks a history against the model of a data type, such as a register or a queue.
     pub(super) fn object(&self, source: Source<'_>, model: AnyModel) -> Result<FileResult, CheckError> {
         let mut failures = Vec::new();
-        let imported = match source.open() {
+        let mut imported = match source.open() {
             Content::Text(input) if self.follow => {
                 return self.followed(source, input, self.opened(model, &[])?);
             }
@@ -52,6 +52,7 @@ impl CheckSpec {
             }
             Content::Objects(objects) => self.options().read_objects(&model.decoder(), objects)?,
         };
+        source.locate(&mut imported.history.lines, &mut imported.clients);
         for CommentedFailure { line, object } in &self.commented_failures {
             let operation = self.options().read_object(&model.decoder(), object.clone()).ok().flatten();
             failures.extend(operation.map(|operation| Failure::new(operation, *line)));
@@ -80,7 +81,7 @@ impl CheckSpec {
         let file = source.name();
         let level = self.level();
         let recorded = &mut imported.history;
-        source.locate(&mut recorded.lines);
+        source.hide_lines(&mut recorded.lines);
         let number = recorded.operations.len();
         let unknown = recorded.operations.iter().filter(|operation| operation.returned.is_none()).count();
         let is_unknown =

@@ -42,7 +42,7 @@ impl CheckSpec {
     ) -> Result<FileResult, CheckError> {
         let object = |operation: &Operation| line::object(operation, clients, rules);
         let Some(workload) = self.own_workload() else {
-            let source = Source::Recorded { file, history, object: &object };
+            let source = Source::Recorded { file, history, clients, object: &object };
             return self.check_source(source, &Test::default()).map_err(|error| match error {
                 CheckError::Invalid { line: number @ 1.., why } => {
                     CheckError::Invalid { line: line_of(history, number as usize - 1), why }

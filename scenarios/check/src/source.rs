@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::num::NonZero;
 
+use stormglass_checker::ClientNames;
 use stormglass_checker::decide::NO_LINE;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::{Error, Imported, Options};
@@ -15,7 +16,12 @@ pub(super) enum Source<'a> {
     /// A file or a stream, which can be read once.
     Opened { name: &'a str, input: &'a Cell<Option<Box<dyn BufRead>>> },
     /// The operations that Stormglass has recorded, in a simulated run or in a `file`. `object` gives the fields of a line.
-    Recorded { file: Option<&'a str>, history: &'a [Operation], object: &'a dyn Fn(&Operation) -> Value },
+    Recorded {
+        file: Option<&'a str>,
+        history: &'a [Operation],
+        clients: &'a ClientNames,
+        object: &'a dyn Fn(&Operation) -> Value,
+    },
 }
 
 /// What an opened [`Source`] has.
@@ -46,10 +52,12 @@ impl<'a> Source<'a> {
 
     /// Reads the history without a model.
     pub(super) fn operations(self, options: &Options) -> Result<Imported<Recorded>, Error> {
-        match self.open() {
-            Content::Text(input) => options.read_operations(self.name(), input),
-            Content::Objects(objects) => options.read_operation_objects(objects),
-        }
+        let mut imported = match self.open() {
+            Content::Text(input) => options.read_operations(self.name(), input)?,
+            Content::Objects(objects) => options.read_operation_objects(objects)?,
+        };
+        self.locate(imported.history.operations.iter_mut().map(|it| &mut it.line), &mut imported.clients);
+        Ok(imported)
     }
 
     /// Returns the number of threads for the check. A simulated run gets only one, because a
@@ -62,12 +70,19 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Replaces the numbers of recorded operations, which count from 1, with the lines of their file.
-    pub(super) fn locate(self, lines: &mut [u64]) {
-        if let Source::Recorded { file, history, .. } = self {
-            lines
-                .iter_mut()
-                .for_each(|line| *line = file.map_or(NO_LINE, |_| history[*line as usize - 1].line));
+    /// Completes what was read from the objects of a file: the `lines`, which count the objects, and the names of numbered clients.
+    pub(super) fn locate<'l>(self, lines: impl IntoIterator<Item = &'l mut u64>, names: &mut ClientNames) {
+        let Source::Recorded { file: Some(_), history, clients, .. } = self else { return };
+        lines.into_iter().for_each(|line| *line = history[*line as usize - 1].line);
+        if names.is_empty() {
+            names.clone_from(clients);
+        }
+    }
+
+    /// Clears the line numbers if the user has no file in which to look them up.
+    pub(super) fn hide_lines(self, lines: &mut [u64]) {
+        if let Source::Recorded { file: None, .. } = self {
+            lines.fill(NO_LINE);
         }
     }
 }

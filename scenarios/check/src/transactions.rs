@@ -19,7 +19,8 @@ impl CheckSpec {
             Content::Text(input) => self.options().read_transactions(file, keys, input)?,
             Content::Objects(objects) => self.options().read_transaction_objects(keys, objects)?,
         };
-        source.locate(&mut imported.history.lines);
+        source.locate(&mut imported.history.lines, &mut imported.clients);
+        source.hide_lines(&mut imported.history.lines);
         let history = &mut imported.history.transactions;
         let number = history.len();
         if history.is_empty() {

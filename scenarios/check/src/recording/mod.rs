@@ -125,7 +125,7 @@ impl Recording {
         Ok(())
     }
 
-    fn add_operation(&mut self, ParsedOp { client, mut operation }: ParsedOp) -> Result<(), String> {
+    fn add_operation(&mut self, ParsedOp { client, mut operation, .. }: ParsedOp) -> Result<(), String> {
         let adapter = self.index_of(&client)?;
         operation.client = adapter as u64;
         operation.is_final = self.phase == Phase::FinalReads;

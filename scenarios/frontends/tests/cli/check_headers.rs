@@ -12,6 +12,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("check_headers::an_export_names_its_rules", an_export_names_its_rules),
     ("check_headers::a_header_runs_and_reads_nothing", a_header_runs_and_reads_nothing),
     ("check_headers::an_export_numbers_and_names_its_clients", an_export_numbers_and_names_its_clients),
+    ("check_headers::an_error_names_the_line_of_the_export", an_error_names_the_line_of_the_export),
     ("check_headers::a_model_is_suggested", a_model_is_suggested),
     ("check_headers::the_output_fits_the_terminal", the_output_fits_the_terminal),
 ];
@@ -72,6 +73,16 @@ fn an_export_numbers_and_names_its_clients() {
     let file = export(",'clients':{'1':'c1','2':'admin','3':'c1#2'}", "--model register", "");
     let header = String::from_iter(file.split_inclusive('\n').take(3));
     check(&(header + &captured.lines), "").code(1).stdout("c1#2 read x").stdout("admin's write");
+
+    let lock = export(",'clients':{'1':'c1','2':'c1'}", "--model lock", "'op':'acquire'; 'op':'release'");
+    let of_two =
+        lock.replacen(r#""client":"c1""#, r#""client":1"#, 1).replace(r#""client":"c1""#, r#""client":2"#);
+    check(&of_two, "").code(1);
+}
+
+fn an_error_names_the_line_of_the_export() {
+    let file = export("", "--model kv", "'op':'get','key':1,'output':null; 'op':'inc','key':1,'value':1");
+    check(&file, "").code(64).stderr("h:5");
 }
 
 fn a_header_runs_and_reads_nothing() {

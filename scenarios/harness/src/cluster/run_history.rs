@@ -20,7 +20,7 @@ use crate::history::access::{Verb, accesses, canonical, is_refusal};
 use crate::history::{CheckRules, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
 use crate::outcome::{Failure, MissingEvidence, Remark, verdict};
 use crate::recovery::{Attempt, DataAccess, OpEnding};
-use crate::support::span;
+use crate::support::{nanos, span};
 use crate::workloads::checking::{CheckContext, CheckResult, CheckerResult, Completeness, check, export};
 use crate::workloads::large_values;
 
@@ -250,6 +250,7 @@ impl RunHistory {
         };
         let circumstances = CheckContext {
             storm_ended_at: self.stage.context().faults.storm_ended_at(),
+            final_from: self.answers.borrow().final_from.filter(|_| self.rules.is_basic).map(nanos),
             disks: self.stage.context().evidence.disks(),
             ..completeness.into()
         };
@@ -278,7 +279,8 @@ impl RunHistory {
 
     /// Summarizes the answered reads and writes, from which the verdict decides whether the run has tested enough.
     pub fn evidence(&self) -> verdict::AnswerSummary {
-        let ReadCoverage { acknowledged, unread } = ReadCoverage::of(&self.checked.borrow().operations);
+        let ReadCoverage { acknowledged, unread } =
+            ReadCoverage::counting(&self.checked.borrow().operations, self.rules.has_own_model());
         let answers = self.answers.borrow().evidence(acknowledged, unread);
         match self.checker {
             Some(_) => answers,

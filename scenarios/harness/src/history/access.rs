@@ -123,6 +123,11 @@ pub struct ReadCoverage {
 
 impl ReadCoverage {
     pub fn of(history: &[Operation]) -> Self {
+        Self::counting(history, false)
+    }
+
+    /// If `replies_count`, a write whose reply has data is its own read, as a dequeue of the user's model is.
+    pub(crate) fn counting(history: &[Operation], replies_count: bool) -> Self {
         let mut answered: Vec<_> = history.iter().filter(|op| op.answer().is_some()).collect();
         answered.order_by_key(|op| op.returned_at());
         let mut acknowledged = 0;
@@ -143,9 +148,23 @@ impl ReadCoverage {
             let is_write = |verb| !matches!(verb, Verb::Read | Verb::Lookup | Verb::Other);
             for write in accesses.into_iter().filter(|access| is_write(access.verb)) {
                 acknowledged += 1;
-                *unread.entry(write.key).or_default() += 1;
+                let is_read = replies_count && write.observes(operation);
+                *unread.entry(write.key).or_default() += u64::from(!is_read);
             }
         }
         Self { acknowledged, unread: unread.values().sum() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reply_with_data_can_count_as_a_read() {
+        let write = |answer| [Operation::new(0, "write", Value::Nil, 0).ok(1, answer)];
+        let unread =
+            [Value::Nil, Value::Int(1)].map(|answer| ReadCoverage::counting(&write(answer), true).unread);
+        assert_eq!(unread, [1, 0]);
     }
 }

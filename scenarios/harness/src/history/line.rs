@@ -87,6 +87,8 @@ fn answer_of(fields: &Fields) -> Value {
 /// An operation from a file that Stormglass has written.
 pub struct ParsedOp {
     pub client: String,
+    /// The client, if the line gives it as a number. [`object()`] then does so too.
+    pub number: Option<u64>,
     pub operation: Operation,
 }
 
@@ -108,7 +110,14 @@ pub fn parse(line: &str) -> Result<ParsedOp, String> {
     if let Outcome::Ok { at, .. } = &mut operation.outcome {
         *at = time(&returned)?;
     }
-    Ok(ParsedOp { client: Edn::from(&client).text().ok_or("\"client\" is missing")?, operation })
+    // The number may be a part of the operation, as the owner of a lock is, and several numbers may have one name.
+    let number = client.as_u64();
+    operation
+        .details
+        .get_or_insert_default()
+        .fields
+        .extend(number.map(|_| pair("client", Edn::from(&client))));
+    Ok(ParsedOp { client: Edn::from(&client).text().ok_or("\"client\" is missing")?, number, operation })
 }
 
 /// Returns an operation as the object that `stormglass check` reads. Only a transaction has a field for its failure.
@@ -129,7 +138,9 @@ pub fn object(operation: &Operation, clients: &ClientNames, rules: &CheckRules) 
     if operation.is_final && rules.own_workload().is_some() {
         fields.push(pair("final", Edn::Bool(true)));
     }
-    fields.push(pair("client", Edn::Text(name_in_file(clients, operation.client))));
+    if fields.iter().all(|(name, _)| name.name() != Some("client")) {
+        fields.push(pair("client", Edn::Text(name_in_file(clients, operation.client))));
+    }
     fields.push(pair("call", Edn::from(&json!(operation.call))));
     fields.extend(operation.returned_at().map(|at| pair("return", Edn::from(&json!(at)))));
     Edn::Map(fields)

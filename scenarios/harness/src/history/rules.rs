@@ -21,6 +21,9 @@ pub struct CheckRules {
     pub own_claim: Option<String>,
     /// The most states that a search may explore, if that is not the checker's default.
     pub budget: Option<u64>,
+    /// Whether `Workload::kv`, `list` or `new` has recorded it. Users have stored results that name its check by the level
+    /// alone, and ids for which even unfinished final reads show a loss.
+    pub is_basic: bool,
 }
 
 /// Where a history comes from, which decides how its user spells an option.
@@ -56,6 +59,7 @@ impl CheckRules {
             options: Vec::new(),
             own_claim: None,
             budget: None,
+            is_basic: false,
         }
     }
 

@@ -23,7 +23,7 @@ impl CheckRules {
     pub fn title(&self) -> String {
         let details = match (&self.own_claim, self.checker) {
             (Some(claim), _) => claim.clone(),
-            _ if self.has_own_model() => self.level.name(),
+            _ if self.is_basic || self.has_own_model() => self.level.name(),
             (_, Some(checker)) if self.own_workload().is_some() => checker.name(),
             (_, checker) => {
                 format!(

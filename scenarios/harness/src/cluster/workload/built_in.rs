@@ -28,7 +28,7 @@ impl Workload<KvOp, Option<String>> {
     /// Most operations compete for a few keys. Some keys are written only once, because an overwrite would hide a lost
     /// write. The final reads get every key that was written.
     pub fn kv() -> Self {
-        Workload::untyped(generator(), KvCodec, of_kv(), Level::Linearizable)
+        Workload::untyped(generator(), KvCodec, of_kv(), Level::Linearizable).basic()
     }
 
     /// Creates the operations of [`kv`](Workload::kv), and checks them at a weaker level. The final reads must still
@@ -96,7 +96,7 @@ impl Workload<ListOp, Vec<u64>> {
         };
         let generator = MappedGenerator::new(BasicGenerator::new(OpMix::Set), encode);
         let checker = of_model(ModelName::AppendList, AppendList, list::for_model);
-        Workload::untyped(generator, ListCodec, checker, Level::Linearizable)
+        Workload::untyped(generator, ListCodec, checker, Level::Linearizable).basic()
     }
 }
 

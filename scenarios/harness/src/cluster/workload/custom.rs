@@ -90,6 +90,7 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
             level: Level::Linearizable,
             own_claim: Some(claim.to_owned()),
             budget: None,
+            is_basic: false,
             ..self.rules
         };
         Workload { codec, checker: Some(checker), rules, ..self }

@@ -128,6 +128,12 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             checker: Some(codec.clone().checker()),
             codec,
         }
+        .basic()
+    }
+
+    fn basic(mut self) -> Self {
+        self.rules.is_basic = true;
+        self
     }
 
     /// Sets how many states the check of the history may explore before the run is undecided.

@@ -57,6 +57,7 @@ pub(crate) fn write(history: &Recorder, rules: &CheckRules, context: &CheckConte
     let mut note = HistoryNote {
         complete: context.is_complete(),
         may_lag: context.completeness != Completeness::Settled,
+        final_from: context.final_from,
         allow: rules.allowed(),
         extra_entry,
         unsorted_scan: unsorted,
@@ -127,14 +128,16 @@ impl HistoryNote {
         if failed.is_none() && (line.trim().is_empty() || line.trim_start().starts_with(['#', '/', ';'])) {
             return Ok(());
         }
-        let ParsedOp { client, mut operation } = line::parse(failed.unwrap_or(line))?;
+        let ParsedOp { client, number: own, mut operation } = line::parse(failed.unwrap_or(line))?;
         if failed.is_some()
             && let Some(at) = operation.returned_at()
         {
             operation.outcome = Outcome::Failed { at };
         }
-        let unnamed = if client.parse::<u64>().is_ok() { format!("c{client}") } else { client.clone() };
-        operation.client = history.number_from_file(self.clients.get(&client).unwrap_or(&unnamed));
+        operation.client = own.unwrap_or_else(|| history.number_from_file(&client));
+        if let Some(name) = self.clients.get(&client) {
+            history.clients.insert(operation.client, name);
+        }
         operation.line = number;
         let final_reads = history.clients.get(operation.client).and_then(|name| self.final_reads.get(name));
         operation.is_final |= final_reads.is_some_and(|calls| calls.contains(&operation.call));

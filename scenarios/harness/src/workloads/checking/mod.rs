@@ -46,7 +46,7 @@ pub enum Completeness {
 pub struct CheckContext {
     pub(crate) completeness: Completeness,
     pub(crate) storm_ended_at: Option<u64>,
-    /// The time from which reads show the final state, if an export has it instead of marks on those reads.
+    /// The time from which reads show the final state, even if some have no answer. By default it is inferred.
     pub(crate) final_from: Option<u64>,
     /// The mistakes of scans that an exported history notes in its header, since it stores each scan as single gets.
     pub(crate) wrong_scans: WrongScans,
