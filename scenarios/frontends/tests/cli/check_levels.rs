@@ -91,7 +91,10 @@ fn weaker() {
         .code(1)
         .stdout("NOT SEQUENTIALLY CONSISTENT");
     assert!(said.out.contains("cannot continue with c2's read k = 1 (line 4)"), "{}", said.out);
-    check(&[("back", &back)], "--model kv --level sequential --budget 1").code(3).stdout("undecided");
+    // A violated session guarantee needs no search.
+    check(&[("back", &back)], "--model kv --level sequential --budget 1").code(1);
+    let repeated = back.replace(r#""value":"2""#, r#""value":"1""#);
+    check(&[("repeated", &repeated)], "--model kv --level sequential --budget 1").code(3).stdout("undecided");
     let list = r#"{"client":0,"op":"append","key":"k","value":"1","call":10,"return":20}
 {"client":1,"op":"read","key":"k","output":["1"],"call":30,"return":40}
 {"client":2,"op":"read","key":"k","output":[],"call":30,"return":40}
