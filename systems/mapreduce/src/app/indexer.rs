@@ -1,5 +1,6 @@
 //! The inverted index (§2.3): for every word, the files that contain it.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Application, Emit, Record, words};
@@ -65,6 +66,10 @@ impl Application for Indexer {
         if sum == value {
             return;
         }
+        // A map task adds one name for every word that it reads, so that must not take a pass over the list.
+        if let Some(name) = value.strip_suffix(b"\n").filter(|name| !name.contains(&b'\n')) {
+            return insert(sum, name);
+        }
         let mut all: Vec<&[u8]> = names(sum).chain(names(value)).collect();
         all.sort_unstable();
         all.dedup();
@@ -74,6 +79,22 @@ impl Application for Indexer {
         }
         *sum = merged;
     }
+}
+
+/// Adds a name to a sorted list, unless a binary search finds it there.
+fn insert(list: &mut Vec<u8>, name: &[u8]) {
+    let is_newline = |byte: &u8| *byte == b'\n';
+    let (mut low, mut high) = (0, list.len());
+    while low < high {
+        let start = list[..low.midpoint(high)].iter().rposition(is_newline).map_or(0, |at| at + 1);
+        let found = list[start..].split(is_newline).next().unwrap_or_default();
+        match found.cmp(name) {
+            Ordering::Less => low = start + found.len() + 1,
+            Ordering::Equal => return,
+            Ordering::Greater => high = start,
+        }
+    }
+    list.splice(high..high, [name, b"\n"].concat());
 }
 
 fn names(list: &[u8]) -> impl Iterator<Item = &[u8]> {

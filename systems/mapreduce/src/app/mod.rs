@@ -206,6 +206,8 @@ mod tests {
         let mut sum = b"c\n".to_vec();
         app.combine(b"x", &mut sum, b"a\nb\nc\n");
         assert_eq!(sum, b"a\nb\nc\n");
+        let one_by_one: [&[u8]; 8] = [b"m\n", b"z\n", b"a\n", b"m m\n", b"a\n", b"m\t\n", b"z\n", b"m\n"];
+        assert_eq!(reduced(&app, b"x", &one_by_one), "x 5 a,m,m\t,m m,z\n");
         // Files with the same name in different directories are listed by their paths.
         let alike = alike(["a/b.txt", "a/c.txt", "b.txt"].into_iter());
         assert_eq!(alike, [Bytes(b"a/b.txt".to_vec()), Bytes(b"b.txt".to_vec())]);
