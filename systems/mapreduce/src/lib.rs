@@ -2,8 +2,9 @@
 //!
 //! After Dean and Ghemawat, "MapReduce: Simplified Data Processing on Large Clusters", OSDI 2004, which is
 //! cited as §n. A user supplies a map and a reduce function ([`app`]). The job is divided into map tasks, one
-//! per piece of input, and reduce tasks, one per output file. Workers execute the tasks, and the tasks of a
-//! failed worker are executed again. As in the first lab of MIT 6.5840, workers ask for tasks.
+//! per piece of a file or group of small files, and reduce tasks, one per output file. Workers execute the
+//! tasks, and the tasks of a failed worker are executed again. As in the first lab of MIT 6.5840, workers ask
+//! for tasks.
 //!
 //! The system has three roles:
 //!

@@ -1,8 +1,14 @@
 //! Jobs whose processes are killed or cannot work, and that are resumed.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
+
+use stormglass_systems::frames;
+use stormglass_systems::mapreduce::message::{Input, Split};
+use stormglass_systems::mapreduce::protocol::{Job, LogRecord};
+use stormglass_systems::rsm::encode;
 
 use super::{inputs, mapreduce, names, output, word_counts};
 use crate::processes::{Process, free_address, until};
@@ -139,6 +145,44 @@ fn an_unfinished_job_is_resumed_only_by_the_same_command() {
     said.stderr("resuming the job");
     assert_eq!(output(folder, "out", 2), "a 1\nb 1\nc 1\n");
     mapreduce(folder, "wc in --reduce 2 --workers 1 -o out").wait().code(64).stderr("it is not empty");
+}
+
+#[test]
+fn a_job_of_small_files_is_resumed_with_the_tasks_that_it_began_with() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let files = inputs(folder, 60, 3, 7);
+    let line = format!("wc {} --reduce 1 -o out", names(&files));
+    let waiting = mapreduce(folder, &format!("{line} --workers 0 --listen {}", free_address()));
+    until("a checkpoint", || (checkpoint_length(folder) > 0).then_some(()));
+    waiting.interrupt();
+    waiting.wait().code(1);
+    // A new job with this many workers would have more tasks.
+    let said = mapreduce(folder, &format!("{line} --workers 5")).wait().code(0).stderr("resuming the job");
+    assert!(!said.out.contains("60 maps"), "{}", said.out);
+    assert_eq!(output(folder, "out", 1), word_counts(&files));
+
+    // Earlier versions made a task of each file. A sample cannot show that, as its fingerprint depends on inodes.
+    let mut job = Job { id: 1, app: "wc".into(), args: vec![], inputs: vec![], splits: vec![], reduces: 1 };
+    for (input, (path, _)) in (0..).zip(&files) {
+        let found = fs::metadata(folder.join(path)).unwrap();
+        let version =
+            (found.mtime() * 1_000_000_000 + found.mtime_nsec()) as u64 ^ found.ino().rotate_right(16);
+        job.inputs.push(Input { path: path.clone(), length: found.len(), version, copies: vec![] });
+        job.splits.push(Split { input, offset: 0, length: found.len() });
+    }
+    let started = LogRecord::Started { job: job.fingerprint(), id: job.id, epoch: 1 };
+    let mut checkpoint = Vec::new();
+    frames::encode(&mut checkpoint, 0, 0, &encode(&started)).unwrap();
+    fs::remove_file(folder.join("out/mr-out-0")).unwrap();
+    fs::create_dir(folder.join("out/.mapreduce")).unwrap();
+    fs::write(folder.join("out/.mapreduce/checkpoint"), checkpoint).unwrap();
+    mapreduce(folder, &format!("{line} --workers 2"))
+        .wait()
+        .code(0)
+        .stderr("resuming the job")
+        .stdout("60 maps");
+    assert_eq!(output(folder, "out", 1), word_counts(&files));
 }
 
 #[test]

@@ -64,6 +64,16 @@ fn word_counts(files: &[(String, Vec<u8>)]) -> String {
     counts.iter().map(|(word, count)| format!("{word} {count}\n")).collect()
 }
 
+/// Returns the expected output of `indexer`, as sorted lines.
+fn index(files: &[(String, Vec<u8>)]) -> String {
+    let mut index: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for (name, content) in files {
+        words(content).for_each(|word| _ = index.entry(word).or_default().insert(name));
+    }
+    let joined = |names: &BTreeSet<&str>| names.iter().copied().collect::<Vec<_>>().join(",");
+    index.iter().map(|(word, names)| format!("{word} {} {}\n", names.len(), joined(names))).collect()
+}
+
 /// Returns all output lines, sorted, and expects no other files in the directory.
 fn output(folder: &Path, out: &str, reduces: usize) -> String {
     let mut lines: Vec<String> = Vec::new();
@@ -100,14 +110,7 @@ fn each_application_gives_the_output_of_a_plain_loop() {
     assert_eq!(output(folder, "wc", 3), word_counts(&files));
 
     mapreduce(folder, &format!("indexer {names} --reduce 2 --workers 2 -o index")).wait().code(0);
-    let mut index: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-    for (name, content) in &files {
-        words(content).for_each(|word| _ = index.entry(word).or_default().insert(name));
-    }
-    let joined = |names: &BTreeSet<&str>| names.iter().copied().collect::<Vec<_>>().join(",");
-    let expected: String =
-        index.iter().map(|(word, names)| format!("{word} {} {}\n", names.len(), joined(names))).collect();
-    assert_eq!(output(folder, "index", 2), expected);
+    assert_eq!(output(folder, "index", 2), index(&files));
 
     mapreduce(folder, &format!("sort {names} --reduce 4 --workers 2 --split 3K --memory 2K -o sorted"))
         .wait()
@@ -127,6 +130,18 @@ fn each_application_gives_the_output_of_a_plain_loop() {
     let report: serde_json::Value = serde_json::from_str(&said.out).unwrap();
     let hits = lines.iter().filter(|line| line.windows(4).any(|part| part == b"Beta")).count() as u64;
     assert_eq!(report["counters"]["matches"], hits);
+}
+
+#[test]
+fn small_files_share_tasks_and_keep_their_names() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let files = inputs(folder, 300, 3, 5);
+    let line = format!("indexer {} --reduce 2 --workers 2 -o out --json", names(&files));
+    let report: serde_json::Value =
+        serde_json::from_str(&mapreduce(folder, &line).wait().code(0).out).unwrap();
+    assert!((8..=16).contains(&report["maps"].as_u64().unwrap()), "{report}");
+    assert_eq!(output(folder, "out", 2), index(&files));
 }
 
 #[test]

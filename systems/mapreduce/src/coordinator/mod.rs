@@ -6,6 +6,7 @@
 mod checkpoint;
 mod config;
 
+use std::future::ready;
 use std::io;
 use std::time::Duration;
 
@@ -18,10 +19,10 @@ use stormglass_sim::time::{Instant, sleep, system_now, timeout};
 
 use crate::bugs::Bug;
 use crate::message::{
-    Ask, Assignment, Command, Done, Failed, Fetch, Fetched, Gone, Join, Joined, Kept, Locate, Located, Noted,
-    Ping, Pong, Reply,
+    Ask, Assignment, Command, Done, Failed, Fetch, Fetched, Gone, Input, Join, Joined, Kept, ListFiles,
+    Locate, Located, Noted, Ping, Pong, Reply, Split,
 };
-use crate::protocol::{Coordinator, Effects, LogRecord, Now};
+use crate::protocol::{Coordinator, Effects, Job, LogRecord, Now};
 use crate::spec::{Observation, Probe};
 use crate::store;
 
@@ -54,6 +55,7 @@ requests! {
     Failed -> Noted, as Noted;
     Locate -> Located, as Located;
     Fetch -> Fetched;
+    ListFiles -> Option<Vec<(Split, Input)>>;
 }
 
 /// Maximum number of waiting requests. Further ones are dropped, and their workers send them again.
@@ -93,6 +95,10 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<Summary, Error>> {
         queue.serve::<Failed>(&mut server, || None);
         queue.serve::<Locate>(&mut server, || None);
         queue.serve::<Gone>(&mut server, || None);
+        let job = Job { id: coordinator.id(), ..config.job.clone() };
+        server.on(move |_, request: ListFiles| {
+            ready(if request.job == job.id { job.several_files(request.map) } else { None })
+        });
         if let Some(store) = config.store.clone() {
             let output = store.output.clone();
             let failed = |source| Error::Store { path: output, source };

@@ -18,6 +18,9 @@ pub struct Input {
 }
 
 /// A piece of an input file. Its records are the lines that begin in it.
+///
+/// Among the splits of a job, it may also stand for several whole files: its own and all before that of the
+/// next split. Its offset is then 0, and its length the sum of theirs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Split {
     /// The index of the file among the job's inputs.
@@ -26,6 +29,18 @@ pub struct Split {
     pub offset: u64,
     /// The length in bytes.
     pub length: u64,
+}
+
+/// Takes the place of [`Split::input`] in the assignment of a task with several files, which the worker then
+/// gets by [`ListFiles`]. No file has this index, so a worker of a version without such tasks reports a
+/// failure, and does not silently read only the first file.
+pub(crate) const SEVERAL_FILES: u32 = u32::MAX;
+
+/// A worker's request for the files of a map task. A coordinator of another job replies `None`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ListFiles {
+    pub(crate) job: JobId,
+    pub(crate) map: u32,
 }
 
 /// The description of a job for its workers.

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 pub use self::bytes::Bytes;
 pub use self::data::{Answer, CommitOutput, Fetch, Fetched, Piece, ReadInput, WriteOutput};
 pub use self::job::{Input, JobInfo, Split};
+pub(crate) use self::job::{ListFiles, SEVERAL_FILES};
 
 /// The random id of a job. It differs even between two runs of the same command. Attempts have the same
 /// numbers in all jobs, and a worker of an earlier job at the same address may not know yet that the job has
@@ -92,11 +93,11 @@ pub enum Assignment {
         map: u32,
         /// The attempt.
         attempt: Attempt,
-        /// The input.
+        /// The input. If it has several files, the index is `u32::MAX`, and the worker asks for them.
         split: Split,
-        /// The file of the split.
+        /// The file of the split. Its path is empty if there are several.
         input: Input,
-        /// The offsets of records to skip (§4.6).
+        /// The offsets of records to skip (§4.6), as in [`Culprit::Record`].
         skip: Vec<u64>,
     },
     /// Execute this reduce task.
@@ -155,7 +156,7 @@ pub struct Done {
 /// The input on which the application failed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Culprit {
-    /// The record at this offset of the file.
+    /// The record at this offset of the file. A task's earlier files, if it has several, add their lengths.
     Record(u64),
     /// The values of this key.
     Key(Bytes),

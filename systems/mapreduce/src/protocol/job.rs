@@ -32,6 +32,20 @@ impl Job {
     pub fn fingerprint(&self) -> u64 {
         fnv64(format!("{:?}", Job { id: 0, ..self.clone() }).as_bytes())
     }
+
+    /// Returns the files of a map task whose [`Split`] stands for several, each as a split of its own.
+    pub(crate) fn several_files(&self, map: u32) -> Option<Vec<(Split, Input)>> {
+        let split = self.splits.get(map as usize)?;
+        let end = self.splits.get(map as usize + 1).map_or(self.inputs.len(), |next| next.input as usize);
+        let files = self.inputs.get(split.input as usize..end)?;
+        let is_several = split.offset == 0
+            && split.length > files.first()?.length
+            && split.length == files.iter().map(|file| file.length).sum::<u64>();
+        let whole =
+            |(input, file): (u32, &Input)| (Split { input, offset: 0, length: file.length }, file.clone());
+        is_several
+            .then(|| (split.input..).zip(files).filter(|(_, file)| file.length > 0).map(whole).collect())
+    }
 }
 
 /// Time limits, retries and backup tasks.

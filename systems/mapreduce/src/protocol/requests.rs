@@ -9,7 +9,7 @@ use super::task_table::{TaskState, TaskTable};
 use crate::bugs::{self, Bug};
 use crate::message::{
     Assignment, Attempt, Culprit, Done, Failed, JobInfo, Join, Joined, Kept, Locate, Located, Ping, Place,
-    Pong, Task, WorkerId,
+    Pong, SEVERAL_FILES, Task, WorkerId,
 };
 
 /// A worker counts as a straggler once its task has taken this many times the mean duration.
@@ -141,8 +141,13 @@ impl Coordinator {
         let skipped = self.skipped(task);
         match task {
             Task::Map(map) => {
-                let split = self.job.splits[map as usize];
-                let input = self.job.inputs[split.input as usize].clone();
+                let mut split = self.job.splits[map as usize];
+                let mut input = self.job.inputs[split.input as usize].clone();
+                if self.job.several_files(map).is_some() {
+                    // Without a path, a worker of an earlier version cannot open a copy of the first file either.
+                    split.input = SEVERAL_FILES;
+                    input.path.clear();
+                }
                 let records = skipped.into_iter().filter_map(|culprit| match culprit {
                     Culprit::Record(offset) => Some(offset),
                     Culprit::Key(_) => None,

@@ -8,6 +8,39 @@ use proptest::prelude::*;
 use super::*;
 use crate::app::{Application, Emit, WordCount};
 
+/// Returns a job for files of these lengths, in which the small ones are combined.
+fn combined(lengths: &[u64], size: u64) -> Job {
+    let input = |length: &u64| Input { path: "in".into(), length: *length, version: 0, copies: vec![] };
+    let inputs: Vec<Input> = lengths.iter().map(input).collect();
+    Job {
+        id: 1,
+        app: "wc".into(),
+        args: vec![],
+        splits: combined_splits(&inputs, size, 16),
+        inputs,
+        reduces: 1,
+    }
+}
+
+/// With other numbers, the unfinished jobs of this version could not be resumed.
+#[test]
+fn small_files_make_few_tasks_but_enough_for_several_workers() {
+    let tasks = |lengths: &[u64]| combined(lengths, 32 << 20).splits.len();
+    assert_eq!(tasks(&[6000; 8]), 8);
+    assert_eq!(tasks(&[6000; 480]), 16);
+    assert_eq!(tasks(&[0; 480]), 0);
+    assert_eq!(tasks(&[1 << 20; 480]), 120);
+    assert_eq!(tasks(&[1; 50_000]), 50);
+    assert_eq!(tasks(&[&[10; 500][..], &[64 << 20], &[10; 500]].concat()), 4);
+}
+
+#[test]
+fn a_split_that_merely_exceeds_its_file_takes_no_other() {
+    let mut job = combined(&[5, 5], 10);
+    job.splits.iter_mut().for_each(|split| split.length = 10);
+    assert_eq!((job.several_files(0), job.several_files(1)), (None, None));
+}
+
 /// Returns all lines of a text with their offsets, found with splits and reads of these sizes, `at_once` per
 /// call.
 fn lines_of(text: &[u8], split: u64, read: usize, at_once: usize) -> Vec<(u64, Vec<u8>)> {
@@ -60,6 +93,24 @@ proptest! {
             next += bytes;
         }
         prop_assert_eq!(next, length);
+    }
+
+    #[test]
+    fn combined_splits_cover_each_file_once(
+        lengths in prop::collection::vec(prop_oneof![Just(0), 1_u64..10, 1_u64..300], 0..100),
+        size in 1_u64..200,
+    ) {
+        let job = combined(&lengths, size);
+        let mut covered = vec![0; lengths.len()];
+        for (map, split) in (0..).zip(&job.splits) {
+            prop_assert!(split.length > 0 && split.length <= size + size / 10);
+            let files = job.several_files(map).map(|files| files.iter().map(|(whole, _)| *whole).collect());
+            for piece in files.unwrap_or(vec![*split]) {
+                prop_assert_eq!(piece.offset, covered[piece.input as usize]);
+                covered[piece.input as usize] += piece.length;
+            }
+        }
+        prop_assert_eq!(covered, lengths);
     }
 
     #[test]

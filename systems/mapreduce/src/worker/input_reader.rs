@@ -1,16 +1,25 @@
 //! The input of a map task, read from the worker's own disk if it is there (§3.4), or else from the store.
 
+use std::io::Read;
+
 use stormglass_sim::fs::File;
 use stormglass_sim::net::rpc;
+use stormglass_sim::node::is_simulated;
 use stormglass_sim::sometimes;
 use stormglass_sim::time::{Instant, sleep};
 
 use super::{TaskError, Worker};
 use crate::message::{Input, ReadInput, Split};
 
+/// Up to this length, a real file is read at once on the worker's thread. Passing each operation on it to the
+/// thread pool would cost more than mapping it.
+const SMALL: u64 = 64 << 10;
+
 /// An open input file.
 pub(super) enum InputReader {
     Local(File),
+    /// The content of a small local file.
+    Loaded(Vec<u8>),
     /// The index of the file among the job's inputs.
     Store(u32),
 }
@@ -19,6 +28,13 @@ impl InputReader {
     pub(super) async fn open(worker: &Worker, input: &Input, split: Split) -> InputReader {
         let is_local = worker.config.near_store || input.copies.contains(&worker.address);
         sometimes!(is_local, "mapreduce: a map reads its input from its own disk");
+        if is_local && input.length <= SMALL && !is_simulated() {
+            let mut content = Vec::with_capacity(input.length as usize);
+            let file = std::fs::File::open(&input.path);
+            if file.and_then(|file| file.take(input.length).read_to_end(&mut content)).is_ok() {
+                return InputReader::Loaded(content);
+            }
+        }
         if is_local && let Ok(file) = File::open(&input.path).await {
             return InputReader::Local(file);
         }
@@ -38,6 +54,10 @@ impl InputReader {
                 let count = file.read_at(&mut bytes, offset).await.map_err(TaskError::disk)?;
                 bytes.truncate(count);
                 Ok(bytes)
+            }
+            InputReader::Loaded(content) => {
+                let rest = content.get(offset as usize..).unwrap_or_default();
+                Ok(rest[..length.min(rest.len())].to_vec())
             }
             InputReader::Store(input) => {
                 let request = ReadInput { job: worker.job(), input: *input, offset, length: length as u32 };

@@ -17,7 +17,7 @@ use stormglass_sim::task::yield_now;
 use super::input_reader::InputReader;
 use super::map_output::MapOutput;
 use super::merge::{ExternalMerge, Run};
-use super::{TaskError, Worker, call_app, counters};
+use super::{TaskError, Worker, call_app, catch_panic, counters};
 use crate::app::{Application, Record};
 use crate::bugs::Bug;
 use crate::message::{Attempt, Bytes, Counters, Culprit, Input, Split, Task};
@@ -35,9 +35,18 @@ const RECORDS_PER_YIELD: u64 = 1024;
 pub(super) struct MapTask {
     pub(super) map: u32,
     pub(super) attempt: Attempt,
-    pub(super) split: Split,
-    pub(super) input: Input,
+    /// One piece of a file, or several whole files.
+    pub(super) files: Vec<(Split, Input)>,
     pub(super) skip: Vec<u64>,
+}
+
+/// The input that an attempt has processed.
+#[derive(Default)]
+struct Tally {
+    records: u64,
+    skipped: u64,
+    /// The length of the files before the current one. With it, an offset names one record of the task.
+    earlier_bytes: u64,
 }
 
 impl MapTask {
@@ -45,35 +54,39 @@ impl MapTask {
         let (app, parts) = worker.app();
         let mut buffer = PairBuffer::new(app.combines(), worker.config.memory);
         let mut spills: Vec<MapOutput> = Vec::new();
-        let source = InputReader::open(worker, &self.input, self.split).await;
-        let end = self.split.offset.saturating_add(self.split.length);
-        let mut lines = Lines::new(self.split.offset, self.split.length);
-        let (mut records, mut skipped) = (0, 0);
-        while let Some(at) = lines.wants() {
-            let chunk = worker.config.chunk.max(1) as u64;
-            let length = end.saturating_sub(at).clamp(BEYOND.min(chunk), chunk);
-            // Data that was appended since the start of the job is ignored.
-            let length = length.min(self.input.length.saturating_sub(at));
-            let read = if length == 0 { vec![] } else { source.read(worker, at, length as usize).await? };
-            if read.is_empty() && length > 0 && !worker.config.bugs.has(Bug::EmptyReadIsTheEnd) {
-                let why = format!("{}: the file is shorter than at the start of the job", self.input.path);
-                return Err(TaskError::Failed(None, why));
-            }
-            let mut left = &read[..];
-            loop {
-                let taken = self.feed(&*app, &mut lines, left, &mut buffer, &mut records, &mut skipped)?;
-                left = &left[taken..];
-                if buffer.is_full() {
-                    sometimes!(!spills.is_empty(), "mapreduce: a map spilled more than once");
-                    let name = self.spill_name(spills.len());
-                    spills.push(self.spill(worker, &*app, parts, &mut buffer, name).await?);
+        let mut tally = Tally::default();
+        for (split, input) in &self.files {
+            let source = InputReader::open(worker, input, *split).await;
+            let end = split.offset.saturating_add(split.length);
+            let mut lines = Lines::new(split.offset, split.length);
+            while let Some(at) = lines.wants() {
+                let chunk = worker.config.chunk.max(1) as u64;
+                let length = end.saturating_sub(at).clamp(BEYOND.min(chunk), chunk);
+                // Data that was appended since the start of the job is ignored.
+                let length = length.min(input.length.saturating_sub(at));
+                let read =
+                    if length == 0 { vec![] } else { source.read(worker, at, length as usize).await? };
+                if read.is_empty() && length > 0 && !worker.config.bugs.has(Bug::EmptyReadIsTheEnd) {
+                    let why = format!("{}: the file is shorter than at the start of the job", input.path);
+                    return Err(TaskError::Failed(None, why));
                 }
-                // Lets pings and fetches run.
-                yield_now().await;
-                if left.is_empty() || lines.wants().is_none() {
-                    break;
+                let mut left = &read[..];
+                loop {
+                    let taken = self.feed(&*app, &input.path, &mut lines, left, &mut buffer, &mut tally)?;
+                    left = &left[taken..];
+                    if buffer.is_full() {
+                        sometimes!(!spills.is_empty(), "mapreduce: a map spilled more than once");
+                        let name = self.spill_name(spills.len());
+                        spills.push(self.spill(worker, &*app, parts, &mut buffer, name).await?);
+                    }
+                    // Lets pings and fetches run.
+                    yield_now().await;
+                    if left.is_empty() || lines.wants().is_none() {
+                        break;
+                    }
                 }
             }
+            tally.earlier_bytes += input.length;
         }
         let output = if spills.is_empty() {
             self.spill(worker, &*app, parts, &mut buffer, self.name()).await?
@@ -95,7 +108,7 @@ impl MapTask {
             consumed: vec![],
             output: vec![],
         });
-        let mut all = counters(&[("records read", records), ("records skipped", skipped)]);
+        let mut all = counters(&[("records read", tally.records), ("records skipped", tally.skipped)]);
         all.extend(buffer.counters());
         Ok(all)
     }
@@ -105,17 +118,17 @@ impl MapTask {
     fn feed(
         &self,
         app: &dyn Application,
+        file: &str,
         lines: &mut Lines,
         read: &[u8],
         buffer: &mut PairBuffer,
-        records: &mut u64,
-        skipped: &mut u64,
+        tally: &mut Tally,
     ) -> Result<usize, TaskError> {
+        let Tally { records, skipped, earlier_bytes } = tally;
         let (at, mut bytes, first) = (Cell::new(0), 0, *records);
         let mut out = buffer.emitter(app);
-        let file = self.input.path.as_str();
         let each = |offset, line: &[u8]| {
-            if self.skip.contains(&offset) {
+            if self.skip.contains(&(*earlier_bytes + offset)) {
                 *skipped += 1;
                 return ControlFlow::Continue(());
             }
@@ -126,11 +139,12 @@ impl MapTask {
             let enough = bytes >= BYTES_PER_YIELD || *records - first >= RECORDS_PER_YIELD;
             if enough || out.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
-        let fed = call_app(|| Culprit::Record(at.get()), || lines.feed(read, each))?;
+        let fed = catch_panic(|| lines.feed(read, each));
+        let record = || format!("{} of {file}", Culprit::Record(at.get()));
+        let failed = |why| TaskError::Failed(Some(Culprit::Record(*earlier_bytes + at.get())), why);
+        let fed = fed.map_err(|text| failed(format!("the application panicked on {}: {text}", record())))?;
         if buffer.has_overflowed() {
-            let culprit = Culprit::Record(at.get());
-            let why = format!("{culprit} of {file} makes the application emit more than 4 GiB");
-            return Err(TaskError::Failed(Some(culprit), why));
+            return Err(failed(format!("{} makes the application emit more than 4 GiB", record())));
         }
         fed.map_err(|long| TaskError::Failed(None, format!("{file}: {long}")))
     }

@@ -37,8 +37,8 @@ use stormglass_sim::{fs, reachable, state};
 use crate::app::Application;
 use crate::bugs::Bug;
 use crate::message::{
-    Ask, Assignment, Attempt, Counters, Culprit, Done, Failed, JobId, JobInfo, Join, Joined, Kept, Task,
-    WorkerId,
+    Ask, Assignment, Attempt, Counters, Culprit, Done, Failed, JobId, JobInfo, Join, Joined, Kept, ListFiles,
+    SEVERAL_FILES, Task, WorkerId,
 };
 
 pub use config::{BeforeTask, Config, Error, OnJoin};
@@ -165,7 +165,13 @@ impl Worker {
                     sleep(self.config.poll / 2 + self.config.poll.mul_f64(below(1000) as f64 / 1000.0)).await
                 }
                 Assignment::Map { map, attempt, split, input, skip } => {
-                    let task = map::MapTask { map, attempt, split, input, skip };
+                    let files = if split.input == SEVERAL_FILES {
+                        self.ask_until_answered(&ListFiles { job: self.job(), map }).await?
+                    } else {
+                        Some(vec![(split, input)])
+                    };
+                    let Some(files) = files else { return Ok(Ended::Registration) };
+                    let task = map::MapTask { map, attempt, files, skip };
                     self.execute(Task::Map(map), attempt, task.execute(self)).await?;
                 }
                 Assignment::Reduce { reduce, attempt, skip } => {
@@ -283,12 +289,18 @@ impl Worker {
 /// Calls the application's code. If it panics, the error has the panic's message and the input that `at`
 /// returns.
 fn call_app<T>(at: impl FnOnce() -> Culprit, code: impl FnOnce() -> T) -> Result<T, TaskError> {
-    catch_unwind(AssertUnwindSafe(code)).map_err(|panic| {
-        let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-        let text = text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_default();
+    catch_panic(code).map_err(|text| {
         let culprit = at();
         let why = format!("the application panicked on {culprit}: {text}");
         TaskError::Failed(Some(culprit), why)
+    })
+}
+
+/// Returns the result of `code`, or the message of its panic.
+fn catch_panic<T>(code: impl FnOnce() -> T) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(code)).map_err(|panic| {
+        let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
+        text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_default()
     })
 }
 

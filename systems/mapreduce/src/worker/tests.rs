@@ -80,35 +80,71 @@ fn expanding(_: &str, args: &[Bytes]) -> Result<Rc<dyn Application>, String> {
     Ok(Rc::new(Expanding(String::from_utf8(args[0].0.clone()).unwrap())))
 }
 
-/// Returns the configuration for a job with one input file, one split and one output.
-fn coordinator_config(folder: &Path, address: String, content: &str) -> coordinator::Config {
-    let input = folder.join("in").to_str().unwrap().to_owned();
-    std::fs::write(&input, content).unwrap();
-    let length = content.len() as u64;
+/// Lists each record with its file and offset, and panics on the line "bad".
+struct Listing;
+
+impl Application for Listing {
+    fn map(&self, Record { file, offset, line }: &Record<'_>, out: &mut dyn Emit) {
+        if line == b"bad" {
+            std::panic::resume_unwind(Box::new("a bad line"));
+        }
+        let name = Path::new(file).file_name().unwrap().display();
+        out.emit(format!("{name} {offset} {}\n", line.escape_ascii()).as_bytes(), b"");
+    }
+
+    fn reduce(&self, key: &[u8], _: &[u8], _: &mut Vec<u8>, out: &mut Vec<u8>) {
+        out.extend_from_slice(key);
+    }
+}
+
+fn listing(_: &str, _: &[Bytes]) -> Result<Rc<dyn Application>, String> {
+    Ok(Rc::new(Listing))
+}
+
+/// Returns the configuration for a job with one split for all files, and one output.
+fn coordinator_config(
+    folder: &Path,
+    address: String,
+    files: &[&str],
+    skip_after: Option<u32>,
+) -> coordinator::Config {
+    let mut inputs = Vec::new();
+    for (number, content) in files.iter().enumerate() {
+        let path = folder.join(format!("in-{number}")).to_str().unwrap().to_owned();
+        std::fs::write(&path, content).unwrap();
+        inputs.push(Input { path, length: content.len() as u64, version: 0, copies: vec![] });
+    }
+    let length = files.concat().len() as u64;
     let job = Job {
         id: 7,
         app: "slow".into(),
         args: vec![Bytes(folder.join("worker").to_str().unwrap().into())],
-        inputs: vec![Input { path: input.clone(), length, version: 0, copies: vec![] }],
+        inputs,
         splits: vec![Split { input: 0, offset: 0, length }],
         reduces: 1,
     };
     let store = store::Config {
-        inputs: vec![input],
+        inputs: job.inputs.iter().map(|input| input.path.clone()).collect(),
         output: folder.join("out"),
         bugs: Default::default(),
         probe: Default::default(),
     };
-    let policy =
-        Policy { dead_after: DEAD_AFTER, ping_every: DEAD_AFTER / 8, backups: None, ..Policy::default() };
+    let policy = Policy {
+        dead_after: DEAD_AFTER,
+        ping_every: DEAD_AFTER / 8,
+        backups: None,
+        skip_after,
+        ..Policy::default()
+    };
     coordinator::Config { address, policy, store: Some(store), ..coordinator::Config::new(job) }
 }
 
-/// Runs a job with one worker on these lines. Returns its result and output.
+/// Runs a job with one worker on files with these contents. Returns its result and output.
 fn outcome(
     name: &str,
     find: app::Find,
-    lines: &'static str,
+    files: &'static [&str],
+    skip_after: Option<u32>,
 ) -> (Result<coordinator::Summary, coordinator::Error>, Vec<u8>) {
     let folder = std::env::temp_dir().join(format!("stormglass-{name}-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
@@ -118,7 +154,9 @@ fn outcome(
     let (path, at) = (folder.clone(), address.clone());
     // The worker computes on its own thread.
     let coordinator = thread::Builder::new()
-        .spawn(move || real::block_on(coordinator::run(coordinator_config(&path, at, lines))).unwrap())
+        .spawn(move || {
+            real::block_on(coordinator::run(coordinator_config(&path, at, files, skip_after))).unwrap()
+        })
         .unwrap();
     let worker = Config {
         listen: "127.0.0.1:0".into(),
@@ -135,14 +173,14 @@ fn outcome(
 
 #[test]
 fn a_worker_that_computes_without_awaiting_is_not_declared_dead() {
-    let (summary, output) = outcome("slow", slow, "x");
+    let (summary, output) = outcome("slow", slow, &["x"], None);
     let progress = summary.unwrap().progress;
     assert_eq!((progress.buried, progress.retries, output.as_slice()), (0, 0, &b"x"[..]));
 }
 
 #[test]
 fn a_panic_in_the_partition_function_fails_the_job() {
-    let (ended, _) = outcome("panicking_partition", panicking_partition, "x");
+    let (ended, _) = outcome("panicking_partition", panicking_partition, &["x"], None);
     let why = ended.unwrap_err();
     assert!(matches!(why, coordinator::Error::Job(_)), "{why}");
     assert!(why.to_string().ends_with("the application panicked on the key \"x\": no partition"), "{why}");
@@ -150,8 +188,19 @@ fn a_panic_in_the_partition_function_fails_the_job() {
 
 #[test]
 fn large_output_of_few_records_is_spilled() {
-    let (summary, _) = outcome("expanding", expanding, "1\n2\n3\n4\n5\n6\n");
+    let (summary, _) = outcome("expanding", expanding, &["1\n2\n3\n4\n5\n6\n"], None);
     // With its entry in the buffer, the output of two records exceeds the memory.
     let seen = summary.unwrap().counters["spills seen"];
     assert!(seen >= 1 + 1 + 2 + 2, "{seen} spills seen by six records");
+}
+
+#[test]
+fn a_bad_record_is_named_and_skipped_only_in_its_own_file() {
+    let files = &["a\nb", "", "c\nbad\nd\n", "e\nf\n"];
+    let why = outcome("bad_record", listing, files, None).0.unwrap_err().to_string();
+    assert!(why.contains("the record at byte 2 of ") && why.ends_with("in-2: a bad line"), "{why}");
+    let (summary, output) = outcome("skipped_record", listing, files, Some(2));
+    assert_eq!(summary.unwrap().counters["records skipped"], 1);
+    let expected = "in-0 0 a\nin-0 2 b\nin-2 0 c\nin-2 6 d\nin-3 0 e\nin-3 2 f\n";
+    assert_eq!(String::from_utf8(output).unwrap(), expected);
 }

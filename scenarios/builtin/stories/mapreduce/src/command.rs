@@ -11,8 +11,8 @@ use clap::{Args, Subcommand};
 use stormglass_harness::internal::{CommandError, CommandResult, duration, os, print_note};
 use stormglass_kit::Execute;
 use stormglass_mapreduce::app::{alike, boundaries};
-use stormglass_mapreduce::message::{Bytes, Input, Split};
-use stormglass_mapreduce::protocol::{Job, Policy, splits};
+use stormglass_mapreduce::message::{Bytes, Input};
+use stormglass_mapreduce::protocol::{Job, Policy, combined_splits};
 use stormglass_sim::rand::random_u64;
 
 use crate::coordinator::Work;
@@ -73,7 +73,7 @@ pub(crate) struct JobArgs {
     /// Address of this host at which workers on other machines join, such as 192.168.1.7:7070
     #[arg(long, value_name = "ADDR", value_parser = listen)]
     listen: Option<SocketAddr>,
-    /// Approximate size of the input of a map task
+    /// Approximate size of the input of a map task; small files share a task
     #[arg(long, value_name = "SIZE", default_value = "32M", value_parser = size)]
     split: u64,
     /// Approximate size of the key/value pairs that a worker holds in memory
@@ -115,14 +115,16 @@ impl JobArgs {
         args: impl FnOnce(&[Input], u32) -> Result<Vec<Bytes>, CommandError>,
     ) -> CommandResult {
         let inputs = inputs(&self.inputs, &self.output)?;
-        let splits = (0..).zip(&inputs).flat_map(|(input, file)| {
-            splits(file.length, self.split).map(move |(offset, length)| Split { input, offset, length })
-        });
+        let workers =
+            self.workers.unwrap_or_else(|| u32::try_from(stormglass_harness::internal::cores()).unwrap_or(1));
+        // Each worker gets about two tasks, and some are left for workers that join. A resumed job finds this
+        // number again because it is a power of two.
+        let shares = (2 * u64::from(workers)).max(8).next_power_of_two();
         let job = Job {
             id: random_u64(),
             app: app.to_owned(),
             args: args(&inputs, self.reduce)?,
-            splits: splits.collect(),
+            splits: combined_splits(&inputs, self.split, shares),
             inputs,
             reduces: self.reduce,
         };
@@ -132,10 +134,9 @@ impl JobArgs {
             skip_after: self.skip_bad_records.then_some(2),
             ..Policy::default()
         };
-        let workers =
-            self.workers.unwrap_or_else(|| u32::try_from(stormglass_harness::internal::cores()).unwrap_or(1));
         let work = Work {
             job,
+            split: self.split,
             policy,
             output: self.output,
             listen: self.listen,

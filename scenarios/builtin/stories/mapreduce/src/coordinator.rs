@@ -13,7 +13,7 @@ use stormglass_kit::addresses::free_port;
 use stormglass_kit::data_dir::{FORMAT, check_format};
 use stormglass_mapreduce::bugs::Bugs;
 use stormglass_mapreduce::coordinator::{self, CheckpointError, Error, MadeFor, Summary};
-use stormglass_mapreduce::protocol::{Job, Policy};
+use stormglass_mapreduce::protocol::{Job, Policy, combined_splits};
 use stormglass_mapreduce::spec::Probe;
 use stormglass_mapreduce::store;
 use stormglass_sim::rand::random_u64;
@@ -33,6 +33,7 @@ const FINISHED: &str = ".mapreduce-done";
 /// A job, and the options of its coordinator.
 pub(crate) struct Work {
     pub(crate) job: Job,
+    pub(crate) split: u64,
     pub(crate) policy: Policy,
     pub(crate) output: PathBuf,
     pub(crate) listen: Option<SocketAddr>,
@@ -42,7 +43,7 @@ pub(crate) struct Work {
 }
 
 impl Work {
-    pub(crate) fn execute(self) -> CommandResult {
+    pub(crate) fn execute(mut self) -> CommandResult {
         let output = self.open_output()?;
         let address = self.address(&output)?;
         if output.resumes {
@@ -152,7 +153,7 @@ impl Work {
 
     /// Locks the output directory for this process. It must be new, or belong to an interrupted run of the
     /// same job.
-    fn open_output(&self) -> Result<Output, CommandError> {
+    fn open_output(&mut self) -> Result<Output, CommandError> {
         let shown = self.output.display();
         if self.output.is_file() {
             return Err(CommandError::usage(format!("--output {shown}: it is a file, not a directory")));
@@ -197,7 +198,7 @@ impl Work {
         let resumes = match fs::read(unfinished.join("checkpoint")) {
             Ok(bytes) if bytes.is_empty() => false,
             Ok(bytes) => {
-                if MadeFor::read(&bytes).is_some_and(|job| job != MadeFor(self.job.fingerprint())) {
+                if MadeFor::read(&bytes).is_some_and(|job| !restore_splits(&mut self.job, self.split, job)) {
                     return Err(CommandError::usage(format!(
                         "--output {shown}: it holds an unfinished job with other arguments or other input; finish that job \
                          with its own command, or remove the directory"
@@ -250,6 +251,18 @@ impl Work {
         }
         Ok(())
     }
+}
+
+/// Gives a job the splits for which its checkpoint was made, and returns whether there are such. They depend on the
+/// number of workers at its first start. With the most shares no files are combined, as in earlier versions.
+fn restore_splits(job: &mut Job, size: u64, made_for: MadeFor) -> bool {
+    let mut choices: Vec<_> =
+        (0..u64::BITS).map(|power| combined_splits(&job.inputs, size, 1 << power)).collect();
+    choices.dedup();
+    choices.into_iter().any(|splits| {
+        job.splits = splits;
+        MadeFor(job.fingerprint()) == made_for
+    })
 }
 
 /// Returns the format of an unfinished job, or `None` if its file holds no number. Version 0.1.0, which wrote format 1,

@@ -66,7 +66,9 @@ impl Cluster {
             checks::check_parts(stage, &setup, &expected);
             probe.observe(|| Observation::Expects(expected));
         }
-        checks::check_splits(stage, &setup);
+        if !setup.combines_files {
+            checks::check_splits(stage, &setup);
+        }
         let setup = Rc::new(setup);
         let store = add_store(world, &setup, bugs, &probe, &seen);
         let coordinator = add_coordinator(stage, &setup, bugs, &probe, &seen);

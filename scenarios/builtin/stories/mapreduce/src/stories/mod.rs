@@ -19,6 +19,7 @@ mod scripted;
 mod setup;
 mod short_patience;
 mod small_disks;
+mod small_files;
 mod store_loses_power;
 mod stragglers;
 mod swarm;
@@ -47,6 +48,7 @@ pub(crate) fn stories() -> Vec<Story> {
         input_shrinks::story(),
         disk_is_full::story(),
         small_disks::story(),
+        small_files::story(),
         costs::story(),
         costs::combined(),
         costs::losses(),

@@ -8,7 +8,7 @@ use futures::future::LocalBoxFuture;
 use stormglass_harness::Stage;
 use stormglass_mapreduce::app::{self, Find};
 use stormglass_mapreduce::message::{Bytes, Input, JobId, Split, Task};
-use stormglass_mapreduce::protocol::{Job, Policy, splits};
+use stormglass_mapreduce::protocol::{Job, Policy, combined_splits, splits};
 use stormglass_mapreduce::spec::Expected;
 use stormglass_sim::time::sleep;
 
@@ -35,6 +35,8 @@ pub(super) struct Setup {
     pub(super) find: Find,
     pub(super) files: Vec<File>,
     pub(super) split: u64,
+    /// Whether small files share a map task. Most stories need a task for each of their few tiny files.
+    pub(super) combines_files: bool,
     pub(super) reduces: u32,
     pub(super) workers: usize,
     pub(super) policy: Policy,
@@ -76,6 +78,7 @@ impl Setup {
                 .map(|(_, file)| file)
                 .collect(),
             split: 1 << 20,
+            combines_files: false,
             reduces: 3,
             workers: 3,
             policy: Policy { ping_every: Duration::from_millis(500), ..Policy::default() },
@@ -95,6 +98,7 @@ impl Setup {
             version: 0,
             copies: self.copies(n).map(address).collect(),
         });
+        let inputs: Vec<Input> = inputs.collect();
         let splits = (0..).zip(&self.files).flat_map(|(input, (_, content))| {
             splits(content.len() as u64, self.split).map(move |(offset, length)| Split {
                 input,
@@ -106,8 +110,12 @@ impl Setup {
             id: ID,
             app: self.app.to_owned(),
             args: self.args.clone(),
-            splits: splits.collect(),
-            inputs: inputs.collect(),
+            splits: if self.combines_files {
+                combined_splits(&inputs, self.split, 8)
+            } else {
+                splits.collect()
+            },
+            inputs,
             reduces: self.reduces,
         }
     }
