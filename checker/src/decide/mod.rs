@@ -151,12 +151,14 @@ pub struct Decider<'a> {
     pub is_timed: bool,
     /// The limits of a search.
     pub budget: Budget,
+    /// Called when a weaker level is known to be violated. A model program may take long to explain that.
+    pub on_violation: &'a dyn Fn(),
 }
 
 impl<'a> Decider<'a> {
     /// Creates a decider for a history that has true times and no file.
     pub fn new(clients: &'a ClientNames, budget: Budget) -> Self {
-        Self { clients, lines: &[], is_timed: true, budget }
+        Self { clients, lines: &[], is_timed: true, budget, on_violation: &|| {} }
     }
 
     /// Decides a history of a model at any level. It changes the times only while it runs.

@@ -31,6 +31,7 @@ impl Decider<'_> {
             }
             consistency::Verdict::Violated { explained, waiting } => (explained, waiting),
         };
+        (self.on_violation)();
         let explainer = self.explainer(model, history);
         let next = waiting.iter().take(3).map(|index| with_line(explainer.name(*index), self.line(*index)));
         let next = Vec::from_iter(next).join(" or ");
@@ -93,6 +94,7 @@ impl Decider<'_> {
             }
             Forks::Hold { views } => of_views(views.into_values().collect()),
             Forks::Violated { operations, minimal } => {
+                (self.on_violation)();
                 let explainer = self.explainer(model, history);
                 let names =
                     operations.iter().map(|index| with_line(explainer.name(*index), self.line(*index)));

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use stormglass_checker::decide::{Conclusion, Consistency, count};
+use stormglass_checker::decide::{Conclusion, Consistency, Decider, count};
 use stormglass_checker::format::jsonl::OperationOf;
 use stormglass_checker::format::{Format, Imported, Recorded};
 use stormglass_checker::models::versioned_kv;
@@ -105,11 +105,9 @@ impl CheckSpec {
             Consistency::Linearizable => self.linearizable(&model, source, &mut imported, &size),
             weaker => {
                 let Recorded { operations, lines, timed, .. } = &mut imported.history;
-                FileResult::of(
-                    file,
-                    level,
-                    self.decider(&imported.clients, lines, *timed).decide(&model, operations, weaker),
-                )
+                let on_violation = &|| report_violation(&model, None);
+                let decider = Decider { on_violation, ..self.decider(&imported.clients, lines, *timed) };
+                FileResult::of(file, level, decider.decide(&model, operations, weaker))
             }
         };
         let is_violation = result.outcome == Outcome::Checked(Verdict::Safety);

@@ -298,7 +298,7 @@ impl CheckSpec {
         lines: &'a [u64],
         is_timed: bool,
     ) -> Decider<'a> {
-        Decider { clients, lines, is_timed, budget: self.budget() }
+        Decider { lines, is_timed, ..Decider::new(clients, self.budget()) }
     }
 
     pub(super) fn budget(&self) -> Budget {
