@@ -317,10 +317,8 @@ fn all_routes_agree() {
         };
         let in_rust = run(&format!("pipeline/rust --bug {name}"));
         let export = std::fs::read_to_string(folder.path().join("h")).unwrap();
-        let is_numbered = export.contains(r#""client":1,"#) && export.contains(r#""clients":{"1":"c1"}"#);
-        assert_eq!(is_numbered, matches!(row.workload, "kv" | "list"), "{name}");
-        assert_eq!(export.contains(r#""final_reads":{"c1":["#), !is_numbered, "{name}");
-        assert_eq!(export.contains(r#""final_from":"#), is_numbered, "{name}");
+        assert!(export.contains(r#""final_reads":{"c1":["#), "{name}");
+        assert_eq!(export.contains(r#""final_from":"#), matches!(row.workload, "kv" | "list"), "{name}");
         assert_eq!(in_rust.ids.len(), usize::from(row.failure.is_some()), "{name}");
         assert_eq!(run("s.toml"), in_rust, "{name}");
         assert_eq!(triggered(folder.path(), &row, &|_| RECORD.to_owned()), in_rust, "{name}");
