@@ -53,9 +53,9 @@ async fn programs(stage: Stage) {
 async fn failures(stage: Stage) {
     let stream = stage.world().stream("cluster");
     let cluster = Cluster::new(&stage, stage.server_count(2, stream.below(3)), 1 + stream.below(3) as usize);
-    // A worker counts as failed only after a second, so the programs must last for several.
-    cluster.drive(1 + stream.below(2), 4 + stream.below(6), 5);
-    let weather = Weather::lasting(Duration::from_millis(200), Duration::from_secs(10))
+    // A worker counts as failed only after a second, so the storm and the programs must last for several.
+    cluster.drive(1 + stream.below(2), 3 + stream.below(4), 5);
+    let weather = Weather::lasting(Duration::from_secs(3), Duration::from_secs(10))
         .links()
         .partitions()
         .pauses()
