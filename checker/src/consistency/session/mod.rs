@@ -280,6 +280,9 @@ fn sentence(
             let read = step.shown_by.first().map_or_else(String::new, |read| words(*read));
             format!("{read} cannot have missed {}: {}", words(earlier), all(&step.shown_by))
         }
+        (Some(earlier), Some(later)) if step.shown_by.is_empty() => {
+            format!("{} comes before {} in their session", words(earlier), words(later))
+        }
         (Some(earlier), Some(later)) => {
             format!("{} comes before {}: {}", words(earlier), words(later), all(&step.shown_by))
         }

@@ -67,8 +67,8 @@ fn a_finding_replays_and_names_its_files() {
     call(folder, &format!("replay {finding}"))
         .code(1)
         .stdout("the fault: a crash after `rename data`")
-        .stdout("| data: gone; 4 bytes before the program")
-        .stdout("| old: 4 bytes");
+        .stdout("- data: gone; 4 bytes before the program")
+        .stdout("- old: 4 bytes");
     let page = fs::read_to_string(folder.join(finding.replace(".min.json", ".html"))).unwrap();
     assert!(page.contains("data: gone"));
     // The same bug has other sites now.

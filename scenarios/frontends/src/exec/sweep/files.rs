@@ -76,7 +76,7 @@ impl Files {
             let more = lines.split_off(MAX_LINES - 1).len();
             lines.push(format!("and {more} more"));
         }
-        let lines: String = lines.iter().map(|line| format!("\n| {}", printable(line))).collect();
+        let lines: String = lines.iter().map(|line| format!("\n- {}", printable(line))).collect();
         format!("\nthe files that it has left:{lines}")
     }
 }
