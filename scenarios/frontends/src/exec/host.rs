@@ -189,7 +189,7 @@ impl Ended {
             Ok(end) => end,
             Err(hang) => {
                 self.log
-                    .hangs(Hang { output: format!("\nthis is {role}{}{}", hang.output, story()), ..hang });
+                    .hangs(Hang { output: format!("\nthis is {role}{}{}", story(), hang.output), ..hang });
                 return None;
             }
         };

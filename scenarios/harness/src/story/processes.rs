@@ -80,7 +80,7 @@ impl ProcessLog {
     /// Returns the failures that an unsuccessful end would be, without recording it. `details` ends their witness.
     pub fn failures_of(&self, end: &ProcessEnd, details: &str) -> Vec<Failure> {
         let role = self.role();
-        let witness = format!("{role} ended with {}{}{details}", end.exit, end.output);
+        let witness = format!("{role} ended with {}{details}{}", end.exit, end.output);
         let violation = Violation::new("claim", format!("{role} exits with 0"), witness);
         Failure::new(Verdict::Safety, violation).split(end.symptoms.clone().identities(&role, end.exit))
     }
