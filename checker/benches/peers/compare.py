@@ -28,7 +28,8 @@ queue ops=1000 clients=5 unknown=0.02
 queue ops=1000 clients=3 values=5 reads=0.55
 queue ops=2000 clients=30 reads=0.6 unknown=0.02""".splitlines()
 # Reads return a whole list or set, so these have a key for every hundred operations.
-GROWTH = ["register", "cas", "append", "list", "set", "counter", "queue", "stack", "lock", "bank", "list-append", "rw-register"]
+GROWTH = ["register", "cas", "append", "list", "set", "counter", "queue", "stack", "priority-queue", "versioned-kv", "lock",
+          "bank", "list-append", "rw-register"]
 SECONDS, MEMORY, SAMPLES = 4, 4 << 30, 7
 
 
