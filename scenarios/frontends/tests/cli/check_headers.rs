@@ -13,6 +13,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("check_headers::a_header_runs_and_reads_nothing", a_header_runs_and_reads_nothing),
     ("check_headers::an_export_numbers_and_names_its_clients", an_export_numbers_and_names_its_clients),
     ("check_headers::an_error_names_the_line_of_the_export", an_error_names_the_line_of_the_export),
+    ("check_headers::long_numbers_of_an_export_stay_exact", long_numbers_of_an_export_stay_exact),
     ("check_headers::a_model_is_suggested", a_model_is_suggested),
     ("check_headers::the_output_fits_the_terminal", the_output_fits_the_terminal),
 ];
@@ -83,6 +84,16 @@ fn an_export_numbers_and_names_its_clients() {
 fn an_error_names_the_line_of_the_export() {
     let file = export("", "--model kv", "'op':'get','key':1,'output':null; 'op':'inc','key':1,'value':1");
     check(&file, "").code(64).stderr("h:5");
+}
+
+fn long_numbers_of_an_export_stay_exact() {
+    let long = "12345678901234567890123456789";
+    for (last_digit, code) in [(0, 0), (1, 1)] {
+        let of_map = format!("'op':'put','value':{long}0; 'op':'get','output':{long}{last_digit}");
+        check(&export("", "--model kv", &of_map), "").code(code);
+        let of_list = format!("'op':'append','value':{long}0; 'op':'read','output':[{long}{last_digit}]");
+        check(&export("", "--model list", &of_list), "").code(code);
+    }
 }
 
 fn a_header_runs_and_reads_nothing() {

@@ -6,7 +6,7 @@
 
 use serde_json::{Map, Value, json};
 use stormglass_checker::ClientNames;
-use stormglass_checker::format::edn::Value as Edn;
+use stormglass_checker::format::edn::{Dialect, Reader, Value as Edn};
 use stormglass_checker::workloads::{Details, Operation, Outcome};
 
 use super::CheckRules;
@@ -110,6 +110,7 @@ pub fn parse(line: &str) -> Result<ParsedOp, String> {
     if let Outcome::Ok { at, .. } = &mut operation.outcome {
         *at = time(&returned)?;
     }
+    restore_long_numbers(&mut operation, line);
     // The number may be a part of the operation, as the owner of a lock is, and several numbers may have one name.
     let number = client.as_u64();
     operation
@@ -118,6 +119,23 @@ pub fn parse(line: &str) -> Result<ParsedOp, String> {
         .fields
         .extend(number.map(|_| pair("client", Edn::from(&client))));
     Ok(ParsedOp { client: Edn::from(&client).text().ok_or("\"client\" is missing")?, number, operation })
+}
+
+/// Gives the model the exact numbers of a line. `serde_json` rounds those beyond 64 bits, so that two could seem equal.
+fn restore_long_numbers(operation: &mut Operation, line: &str) {
+    if line.split(|c: char| !c.is_ascii_digit()).all(|digits| digits.len() <= f64::DIGITS as usize) {
+        return;
+    }
+    let Some(Ok((_, exact))) = Reader::new("", line.as_bytes(), Dialect::Json).next() else { return };
+    let restore = |name: &str, value: &mut Edn| exact.get(name).inspect(|exact| value.clone_from(exact));
+    for (name, value) in operation.details.iter_mut().flat_map(|details| &mut details.fields) {
+        restore(name.name().unwrap_or_default(), value);
+    }
+    if list_output(operation).is_some()
+        && let Outcome::Ok { answer, .. } = &mut operation.outcome
+    {
+        restore("output", answer);
+    }
 }
 
 /// Returns an operation as the object that `stormglass check` reads. Only a transaction has a field for its failure.
