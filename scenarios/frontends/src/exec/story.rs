@@ -162,8 +162,6 @@ impl Command {
     }
 
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
-        // A command has no start that its seeds share.
-        stage.world().end_startup();
         let host = Host::new(&self, &stage, shows_output, seed);
         // The evidence has the failure that ends the steps early.
         _ = self.steps.clone().unwrap_or_default().run(&host).await;
