@@ -268,8 +268,8 @@ async fn transactions(stage: Stage) {
 
 #[test]
 fn transactions_are_checked_at_their_level() {
-    detects("transactions", "claims-more", 1, "FAILED: the history is not ");
-    detects("transactions", "no-conflicts", 1, "FAILED: the history is not ");
+    detects("transactions", "claims-more", 1, "the history is not serializable");
+    detects("transactions", "no-conflicts", 1, "the history is not snapshot isolated");
     detects("transactions", "forgets", 1, "lost: ");
 }
 
