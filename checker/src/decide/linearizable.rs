@@ -6,7 +6,7 @@ use crate::model::Model;
 use crate::verdict::Verdict;
 
 impl Decider<'_> {
-    /// Is [`decide`](Self::decide) for this level, which compiles none of the others for the model.
+    /// Checks linearizability. Unlike [`decide`](Self::decide), it does not instantiate the weaker levels for `M`.
     pub fn linearizable<M: Model>(
         &self,
         model: &M,

@@ -21,33 +21,33 @@ use serde::Serialize;
 /// The line number of an operation that was not read from a file.
 pub const NO_LINE: u64 = 0;
 
-/// The most operations that a sentence names.
+/// The maximum number of operations that one message lists.
 pub const NAMED: usize = 12;
 
-/// A consistency level of objects.
+/// A consistency level for histories without transactions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Consistency {
-    /// See [`check`](crate::check).
+    /// One order explains all operations, and respects real time.
     Linearizable,
-    /// See [`sequential`](crate::consistency::sequential).
+    /// One order explains all operations, and keeps the order of each client.
     Sequential,
-    /// See [`converged`](crate::consistency::converged).
+    /// After the last write, all reads agree and contain every acknowledged write.
     Convergence,
-    /// See [`fork_linearizable`](crate::consistency::fork_linearizable).
+    /// The server may show its clients different linearizable histories, but those never merge again.
     ForkLinearizable,
-    /// See [`sessions`](crate::consistency::sessions).
+    /// These session guarantees hold, such as "read your writes".
     Sessions(&'static [Guarantee]),
 }
 
-/// Whether a history has its level.
+/// The verdict of a check.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub enum Conclusion {
-    /// It has.
+    /// The history satisfies the consistency level.
     #[default]
     Holds,
-    /// That is unknown.
+    /// The check could not tell. This is not a pass.
     Undecided,
-    /// It has not.
+    /// The history violates the consistency level.
     Violated,
 }
 
@@ -57,7 +57,7 @@ pub struct Decision {
     /// The verdict.
     #[serde(skip)]
     pub conclusion: Conclusion,
-    /// What is wrong, or what has run out.
+    /// The message that explains a violation, or why the check is undecided.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sentence: Option<String>,
     /// What else the user should know, such as what might explain a violation.
@@ -66,13 +66,13 @@ pub struct Decision {
     /// The key whose operations are wrong, or too hard to check.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// The smallest part that is still wrong.
+    /// The operations whose replies contradict each other, reduced to as few as the check could find.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub contradiction: Vec<usize>,
     /// The lines on which the operations of `contradiction` begin.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<u64>,
-    /// Whether every operation of `contradiction` is known to be needed.
+    /// Whether `contradiction` is minimal: without any one of its replies, there would be no violation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub minimal: Option<bool>,
     /// The number of instants at which several clients received replies and called again, so that their order is unknown.
@@ -84,7 +84,7 @@ pub struct Decision {
     /// The anomalies of transactions, the most serious first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub anomalies: Vec<DescribedAnomaly>,
-    /// Their kinds.
+    /// The kind of each of the `anomalies`.
     #[serde(skip)]
     pub phenomena: Vec<Phenomenon>,
     /// The anomalies of a workload: first the violations, then those that are allowed.
@@ -95,16 +95,16 @@ pub struct Decision {
     /// The operations to show if there is no `contradiction`, or in place of a large one that is not minimal.
     #[serde(skip)]
     pub focus: Vec<usize>,
-    /// A few words for the headline, after a comma.
+    /// A suffix for the headline, such as ", no fork".
     #[serde(skip)]
     pub detail: String,
-    /// The option whose limit has ended the search.
+    /// The option that the user can raise to get a verdict: "budget" or "memory".
     #[serde(skip)]
     pub limit: Option<&'static str>,
     /// The evidence that the history is not linearizable.
     #[serde(skip)]
     pub counterexample: Option<Box<Counterexample>>,
-    /// A line that lists the writes that the counterexample has lost.
+    /// A message that lists the acknowledged elements that are missing from the wrong read of a set or list.
     #[serde(skip)]
     pub lost_writes: Option<String>,
 }
@@ -140,12 +140,12 @@ impl Decision {
     }
 }
 
-/// The limits of a check, and what its sentences call the parts of a history.
+/// Runs checks within a budget, and explains their results with the given client names and line numbers.
 #[derive(Clone, Copy)]
 pub struct Decider<'a> {
     /// The names of the clients.
     pub clients: &'a ClientNames,
-    /// The line of each operation. It may be empty.
+    /// The line number of each operation. The slice is empty if the history has no file.
     pub lines: &'a [u64],
     /// Whether times are nanoseconds. If not, they count events.
     pub is_timed: bool,
@@ -156,12 +156,13 @@ pub struct Decider<'a> {
 }
 
 impl<'a> Decider<'a> {
-    /// Creates a decider for a history that has true times and no file.
+    /// Creates a decider for a history whose times are nanoseconds, and that has no file.
     pub fn new(clients: &'a ClientNames, budget: Budget) -> Self {
         Self { clients, lines: &[], is_timed: true, budget, on_violation: &|| {} }
     }
 
-    /// Decides a history of a model at any level. It changes the times only while it runs.
+    /// Checks a history against a model. `history` is mutable because ties between times are broken for the check;
+    /// the original times are restored afterwards.
     pub fn decide<M: Model>(
         &self,
         model: &M,
@@ -186,7 +187,7 @@ impl<'a> Decider<'a> {
         decision
     }
 
-    /// Returns an explainer with these names and this clock.
+    /// Returns an [`Explainer`] that uses this decider's client names and unit of time.
     pub fn explainer<'h, M: Model>(
         &self,
         model: &'h M,

@@ -6,8 +6,8 @@ use crate::transactions::{self, Dependency, Initial, Isolation, Status, Step, Tr
 use serde::Serialize;
 use std::collections::BTreeSet;
 
-/// The most micro-operations of a transaction that are shown.
-const MOST: usize = 12;
+/// The maximum number of reads and writes that the description of one transaction lists.
+const MAX_STEPS: usize = 12;
 
 /// An anomaly of transactions.
 #[derive(Clone, Serialize)]
@@ -20,7 +20,7 @@ pub struct DescribedAnomaly {
     pub transactions: Vec<usize>,
     /// The lines on which they begin.
     pub lines: Vec<u64>,
-    /// The cycle, in which each edge begins where the one before ended; empty if the anomaly is not a cycle.
+    /// The edges of the dependency cycle in order, such as T1 -> T2 and T2 -> T1. Some anomalies have no cycle.
     pub cycle: Vec<Edge>,
 }
 
@@ -113,9 +113,9 @@ impl Decider<'_> {
 
 /// Returns what a transaction did: "read x = [1 2], appended 3 to x".
 pub fn in_words(transaction: &Transaction) -> String {
-    let mut ops: Vec<String> = transaction.ops.iter().take(MOST).map(ToString::to_string).collect();
-    if transaction.ops.len() > MOST {
-        ops.push(format!("{} more", transaction.ops.len() - MOST));
+    let mut ops: Vec<String> = transaction.ops.iter().take(MAX_STEPS).map(ToString::to_string).collect();
+    if transaction.ops.len() > MAX_STEPS {
+        ops.push(format!("{} more", transaction.ops.len() - MAX_STEPS));
     }
     let ended = match transaction.status {
         Status::Ok => "",

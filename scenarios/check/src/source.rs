@@ -70,7 +70,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Completes what was read from the objects of a file: the `lines`, which count the objects, and the names of numbered clients.
+    /// For an export or a recording, converts the positions of operations to line numbers of the file. If the file
+    /// identifies clients by number, also fills in their `names` from its header.
     pub(super) fn locate<'l>(self, lines: impl IntoIterator<Item = &'l mut u64>, names: &mut ClientNames) {
         let Source::Recorded { file: Some(_), history, clients, .. } = self else { return };
         lines.into_iter().for_each(|line| *line = history[*line as usize - 1].line);

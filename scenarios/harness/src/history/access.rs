@@ -126,7 +126,7 @@ impl ReadCoverage {
         Self::counting(history, false)
     }
 
-    /// If `replies_count`, a write whose reply has data is its own read, as a dequeue of the user's model is.
+    /// With `replies_count`, a write whose reply contains data, such as a dequeue, needs no later read.
     pub(crate) fn counting(history: &[Operation], replies_count: bool) -> Self {
         let mut answered: Vec<_> = history.iter().filter(|op| op.answer().is_some()).collect();
         answered.order_by_key(|op| op.returned_at());

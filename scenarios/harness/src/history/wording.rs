@@ -43,7 +43,7 @@ impl CheckRules {
         if is_named { self.checker.map(BuiltIn::name) } else { None }
     }
 
-    /// Returns what the check expects, and the opposite.
+    /// Returns the claim and its negation, such as "the history is causal" and "the history is not causal".
     fn claim(&self) -> [String; 2] {
         let (verbs, object) = match self.claimed_workload() {
             Some(workload) => (["satisfies", "violates"], workload),

@@ -33,7 +33,8 @@ impl Job {
         fnv64(format!("{:?}", Job { id: 0, ..self.clone() }).as_bytes())
     }
 
-    /// Returns the files of a map task whose [`Split`] stands for several, each as a split of its own.
+    /// If a map task combines several small files, returns each nonempty one with a [`Split`] that covers all of it.
+    /// Returns `None` for an ordinary task, which reads from one file.
     pub(crate) fn several_files(&self, map: u32) -> Option<Vec<(Split, Input)>> {
         let split = self.splits.get(map as usize)?;
         let end = self.splits.get(map as usize + 1).map_or(self.inputs.len(), |next| next.input as usize);

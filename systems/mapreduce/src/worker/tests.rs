@@ -101,7 +101,7 @@ fn listing(_: &str, _: &[Bytes]) -> Result<Rc<dyn Application>, String> {
     Ok(Rc::new(Listing))
 }
 
-/// Returns the configuration for a job with one split for all files, and one output.
+/// Writes one input file for each text in `files`, and configures a job with one map task and one reduce task for them.
 fn coordinator_config(
     folder: &Path,
     address: String,

@@ -97,7 +97,8 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
     }
 }
 
-/// The typed operations of a history, in the order of its untyped ones, which have the times and flags.
+/// The operations in the user's types. Each has the index of its untyped counterpart, from which `stamped` copies
+/// the client, the times and the flags.
 struct Records<Op, Reply>(RefCell<Vec<Record<Op, Reply>>>);
 
 impl<Op: Clone, Reply> Records<Op, Reply> {
@@ -136,7 +137,8 @@ impl<Op: Clone, Reply> Records<Op, Reply> {
     }
 }
 
-/// Records the operations of the user's model as plain reads and writes, and keeps the originals for the check.
+/// The codec of `Workload::new`. The recorder only needs to know whether an operation reads or writes, and on which
+/// key. The model needs the user's own types, so `records` keeps a typed copy of each operation for the check.
 pub(super) struct ModelCodec<M: Model> {
     model: M,
     records: Records<M::Input, M::Output>,

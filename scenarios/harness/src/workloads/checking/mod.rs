@@ -146,7 +146,8 @@ pub fn check_workload(
     }
 }
 
-/// Returns what a run's report shows of a violation. Adds a remark to `found` if its witness cites a part of a scan.
+/// Returns the conflicting operations that the HTML report highlights. The checker sees a scan as one read for each
+/// key, so if it cites such a read, this also adds a remark that says so to `found`.
 fn dispute_of(found: &mut Checked, checked: &[Operation], rules: &CheckRules) -> Option<Dispute> {
     // A history from a file has no report.
     let contradiction = found.contradiction().filter(|_| rules.producer != Producer::File)?;
