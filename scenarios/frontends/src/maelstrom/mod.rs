@@ -3,6 +3,16 @@
 //! A test is a story, built from its [`Settings`]. `story` has its phases. Each node is an executable (`node`), whose
 //! lines `network` carries over simulated links, to other nodes, to the `services` and to each `client`. `workload` says
 //! what the clients send, `nemesis` injects the faults, and `results` checks what the `journal` has recorded.
+//!
+//! These details differ from Maelstrom:
+//!
+//! - A message takes 50 to 250 µs longer than `--latency`. It travels over the links of the node that printed it, even
+//!   if its `src` names another node.
+//! - A client keeps its name after a timeout, and `lin-kv` accepts any `--concurrency`.
+//! - If the last writes of a run have failed, the clients continue until a write succeeds. If none succeeds within a
+//!   minute, the result is unknown.
+//! - With the faults `crash` or `pause`, an `echo` request may stay unanswered.
+//! - In a campaign, a node that exits or does not answer `init` gives the exit code 1 instead of 255.
 
 mod client;
 mod command;
