@@ -136,7 +136,7 @@ fn every_snippet_of_a_guide_is_compiled() {
 /// would overlook: indented ones, unmarked ones, and other spellings such as `rs` or `rust,ignore`.
 #[test]
 fn no_snippet_of_a_tutorial_escapes_compilation() {
-    let languages = ["rust", "console", "diff", "json", "sh", "text", "toml", "yaml"];
+    let languages = ["rust", "console", "diff", "json", "python", "sh", "text", "toml", "yaml"];
     let docs = root().join("docs");
     let tutorials = [docs.join("start"), docs.join("guides").join("first-test.md")];
     let mut seen = 0;

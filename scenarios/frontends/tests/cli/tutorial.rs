@@ -1,4 +1,4 @@
-//! Follows the tutorial for applications: applies its edits, runs its commands and compares their output.
+//! Follows the tutorials for applications and adapters: applies their edits, runs their commands and compares the output.
 //! Also runs the README's example of a real server.
 
 use std::fs;
@@ -12,6 +12,7 @@ use crate::shell::{AS_COMMAND, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("tutorial::its_commands_work", its_commands_work),
+    ("tutorial::the_adapter_finds_the_bug", the_adapter_finds_the_bug),
     ("tutorial::sentinel_loses_writes", sentinel_loses_writes),
 ];
 
@@ -27,7 +28,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Applies a diff in which each added line replaces the removed line before it.
+    /// Applies a diff in which added lines replace the removed line before them.
     fn edit(&self, diff: &str) {
         let (name, lines) = diff.trim_start_matches("--- ").split_once('\n').unwrap();
         let mut text = fs::read_to_string(self.folder.join(name)).unwrap();
@@ -38,7 +39,10 @@ impl Reader<'_> {
                     position = text.find(old).expect(old);
                     text.replace_range(position..position + old.len(), "");
                 }
-                ("+", new) => text.insert_str(position, new),
+                ("+", new) => {
+                    text.insert_str(position, new);
+                    position += new.len();
+                }
                 (_, context) => assert!(text.contains(context), "{context}"),
             }
         }
@@ -103,6 +107,31 @@ fn its_commands_work() {
         }
     }
     assert!(fs::read_to_string(folder.path().join("report.html")).unwrap().contains("done more than once"));
+}
+
+fn the_adapter_finds_the_bug() {
+    if !Path::new("/usr/bin/python3").exists() {
+        return println!("SKIPPED: python3 is not installed");
+    }
+    let Some(folder) = story("", "") else { return };
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+    fs::copy(docs.join("examples/adapter/server.py"), folder.path().join("server.py")).unwrap();
+    symlink(std::env::current_exe().unwrap(), folder.path().join("stormglass")).unwrap();
+    let mut reader = Reader { folder: folder.path(), seed: String::new(), id: String::new() };
+    for block in fs::read_to_string(docs.join("start/adapter.md")).unwrap().split("```") {
+        match block.split_once('\n') {
+            Some(("python", code)) => fs::write(folder.path().join("adapter.py"), code).unwrap(),
+            Some(("toml", story)) => fs::write(folder.path().join("story.toml"), story).unwrap(),
+            Some(("diff", diff)) => reader.edit(diff),
+            Some(("console", session)) => {
+                for (typed, shown) in session.split("$ ").filter_map(|part| part.split_once('\n')) {
+                    reader.run(typed, shown);
+                }
+            }
+            _ => {}
+        }
+    }
+    assert!(!reader.id.is_empty(), "no command has found the bug");
 }
 
 fn sentinel_loses_writes() {
