@@ -11,7 +11,7 @@
 #   mkdir "$night" && cp target/release/stormglass campaign.sbatch "$night" && cd "$night"
 #   job=$(sbatch --parsable campaign.sbatch)
 #   sbatch --dependency="afterany:$job" --output=night.txt --wrap './stormglass merge shard-*.json --json night.json'
-# `scontrol requeue JOB_3` resumes shard 3 where it stopped.
+# `scontrol requeue JOB_3` resumes part 3 where it stopped.
 
 export STORMGLASS_SHARDS=4               # the last number of --array
 exec ./stormglass fuzz --from "$(basename "$PWD")" --seeds 100000 --jobs "$SLURM_CPUS_PER_TASK" \

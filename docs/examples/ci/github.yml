@@ -1,4 +1,4 @@
-# A nightly campaign of the test binary `store`, in four shards. All shards must use the same build.
+# A nightly campaign of the test binary `store`, in four parts. All parts must use the same build.
 # If Stormglass is a path dependency, change the job `build` as follows, and upload mine/program.tar:
 #    defaults: { run: { working-directory: mine } }
 #    steps:
@@ -30,7 +30,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with: { name: program }
-      # The same text for all shards, and other seeds every night. With `exec`, a cancelled job keeps its result.
+      # The same text for all parts, and other seeds every night. With `exec`, a cancelled job keeps its result.
       - run: tar -xf program.tar && exec ./store stormglass fuzz --seeds 100000 --corpus stormglass-corpus --from run-${{ github.run_id }} --shard ${{ matrix.shard }}/4 --json shard.json
       - if: always()
         uses: actions/upload-artifact@v6

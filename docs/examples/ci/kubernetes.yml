@@ -1,4 +1,4 @@
-# A nightly campaign in four shards.
+# A nightly campaign in four parts.
 apiVersion: batch/v1
 kind: CronJob
 metadata: { name: stormglass }

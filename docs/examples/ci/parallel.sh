@@ -1,5 +1,5 @@
 #!/bin/bash
-# Uses more shards than machines, so that faster machines take more of the work. All need the same build.
+# Uses more parts than machines, so that faster machines take more of the work. All need the same build.
 night=night-$(date +%Y%m%d)
 mkdir -p "$night" && cd "$night"
 seq 12 | parallel -S m1,m2,m3 --jobs 1 --retries 3 --workdir ... --cleanup \

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs one shard on each machine. After an interruption, run it again to resume.
+# Runs one part on each machine. After an interruption, run it again to resume.
 night=night-$(date +%Y%m%d) machines=(m1 m2 m3)
 for i in "${!machines[@]}"; do
     shard=$((i + 1)) machine=${machines[$i]}

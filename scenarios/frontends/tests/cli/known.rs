@@ -174,7 +174,7 @@ fn a_damaged_result_is_refused_and_a_shard_is_not_replaced() {
         call(folder, &format!("{FUZZ} --shard {shard}/2 --json {shard}.json")).code(1);
     }
     let before = fs::read(folder.join("1.json")).unwrap();
-    call(folder, "merge --json 1.json 2.json").code(64).stderr("the result of a shard");
+    call(folder, "merge --json 1.json 2.json").code(64).stderr("the result of a part");
     assert_eq!(fs::read(folder.join("1.json")).unwrap(), before);
     for _ in 0..2 {
         call(folder, "merge --json all.json 1.json 2.json").code(1);

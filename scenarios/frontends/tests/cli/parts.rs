@@ -31,7 +31,7 @@ fn merges() {
     // While shards are missing or running, the result names them.
     call(folder.path(), "merge 1.json 3.json --json some.json").code(1).stdout("shards are missing: 2/3");
     assert_eq!(result(folder.path(), "some.json")["missing"], json!(["2/3"]));
-    call(folder.path(), "merge some.json").code(64).stderr("merge its shards");
+    call(folder.path(), "merge some.json").code(64).stderr("merge its parts");
     let line = "fuzz rough/lingers --from 5 --seeds 900";
     let state = interrupt(folder.path(), &format!("{line} --shard 1/2"));
     let file = state.strip_prefix(folder.path()).unwrap().display();
@@ -49,8 +49,8 @@ fn foreign_parts() {
     fuzz("--from 0 --seeds 6 --shard 1/2 --json a.json");
     fuzz("--from 1 --seeds 6 --shard 2/2 --json b.json");
     let merge = |files: &str| call(folder.path(), &format!("merge {files}")).code(64);
-    merge("a.json b.json").stderr("b.json and a.json are shards of different campaigns");
-    merge("a.json a.json").stderr("shard 1/2 occurs twice");
+    merge("a.json b.json").stderr("b.json and a.json are parts of different campaigns");
+    merge("a.json a.json").stderr("part 1/2 occurs twice");
     merge("c.json").stderr("c.json");
     fs::write(folder.path().join("c.json"), "[]").unwrap();
     merge("c.json").stderr("not a result of `fuzz --json`");

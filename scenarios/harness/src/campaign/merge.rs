@@ -39,7 +39,7 @@ impl ShardResult {
             && !content["shard"].is_null()
         {
             return Err(CommandError::usage(format!(
-                "--json {}: this is the result of a shard, so it is not replaced; to print the merged result, put --json after the files",
+                "--json {}: this is the result of a part, so it is not replaced; to print the merged result, put --json after the files",
                 path.display()
             )));
         }
@@ -63,16 +63,16 @@ impl ShardResult {
         let (file, first_file) = (&self.file, &first.file);
         let error = if shared_options(own) != shared_options(other) {
             format!(
-                "{file} and {first_file} are shards of different campaigns.\n\
+                "{file} and {first_file} are parts of different campaigns.\n\
                  The stories, --from, --seeds, --time, --cpu, --bug, --setting, --coverage, --strategy and --schedule must be the same."
             )
         } else if self.shard().of != first.shard().of {
             let (of, first_of) = (self.shard().of, first.shard().of);
-            format!("{file} belongs to a campaign in {of} shards, {first_file} to one in {first_of} shards")
+            format!("{file} belongs to a campaign in {of} parts, {first_file} to one in {first_of} parts")
         } else if own.stormglass != other.stormglass && !mixed_builds {
             format!(
                 "{file} and {first_file} come from different builds, {} and {}.\n\
-                 Build the program once for all shards, or pass --mixed-builds.",
+                 Build the program once for all parts, or pass --mixed-builds.",
                 own.stormglass, other.stormglass
             )
         } else if own.programs != other.programs && !mixed_builds {
@@ -146,11 +146,11 @@ fn best_of_each_shard(
         let invalid = |why: &str| Err(CommandError::Usage(format!("{}: {why}", part.file)));
         part.ensure_same_campaign(&parts[0], mixed_builds)?;
         if !part.result.is_complete() && part.unfinished.is_none() {
-            return invalid("a merged result in which shards are missing; merge its shards");
+            return invalid("a merged result in which parts are missing; merge its parts");
         }
         if let Some(chosen) = best.get(&part.shard()) {
             match (chosen.unfinished, part.unfinished) {
-                (None, None) => return invalid(&format!("shard {} occurs twice", part.shard())),
+                (None, None) => return invalid(&format!("part {} occurs twice", part.shard())),
                 (None, Some(_)) => continue,
                 (Some(chosen_runs), Some(runs)) if chosen_runs >= runs => continue,
                 (Some(_), _) => {}

@@ -79,7 +79,7 @@ pub struct FuzzCommand {
     pins: PinnedSettings,
     /// Folder in which failed runs are saved
     ///
-    /// It also holds the campaign's progress. Campaigns and shards can share it.
+    /// It also stores the campaign's progress. Campaigns and their parts can share it.
     #[arg(long, short = 'o', aliases = ["out", "output"], value_name = "DIR", default_value = "findings")]
     #[arg(help_heading = OUTPUT)]
     findings: PathBuf,
@@ -90,7 +90,7 @@ pub struct FuzzCommand {
     /// A folder named corpus or stormglass-corpus need not exist yet.
     #[arg(long, value_name = "DIR", help_heading = CI)]
     corpus: Option<PathBuf>,
-    /// Run shard I of N of the campaign. All shards need the same --from [default: STORMGLASS_SHARD, or the
+    /// Run part I of N of the campaign. All parts need the same --from [default: STORMGLASS_SHARD, or the
     /// job's index in GitLab, Buildkite, CircleCI, Azure Pipelines, AWS Batch, Slurm or Kubernetes]
     #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard, help_heading = CI, hide_short_help = true)]
     shard: Option<Shard>,

@@ -28,7 +28,7 @@ const EXAMPLES: &str = "  Replay a seed, and understand a failure
     stormglass fuzz raft/swarm --seeds 100 --from 0 --jobs 4 --fail-fast
     stormglass fuzz story.toml --time 10m --junit junit.xml --json result.json
     stormglass fuzz story.toml --seeds 1000 --from nightly-17 --shard 1/4 --findings out
-    stormglass merge shard1.json shard2.json --junit junit.xml
+    stormglass merge part1.json part2.json --junit junit.xml
     stormglass exec --seeds 500 -- ./flaky-test
   Check a history: one that a run exported, or one from a real cluster
     stormglass run raft --seed 42 --history history.jsonl

@@ -1,4 +1,4 @@
-//! `stormglass merge`: merges the results of the shards of a campaign.
+//! `stormglass merge`: merges the results of the parts of a campaign.
 
 use std::path::PathBuf;
 
@@ -13,13 +13,13 @@ use crate::support::CommandResult;
 
 #[derive(Args)]
 pub(crate) struct MergeCommand {
-    /// Results of `fuzz --json`, one file per shard
+    /// Results of `fuzz --json`, one file per part
     ///
-    /// For a shard that is still running or was killed, pass its file findings/campaign-….state. Without
-    /// --known, the failures that the shards have accepted stay accepted.
+    /// For a part that is still running or was killed, pass its file findings/campaign-….state. Without
+    /// --known, the failures that the parts have accepted stay accepted.
     #[arg(value_name = "FILE", required = true, value_parser = input_file())]
     files: Vec<PathBuf>,
-    /// Accept shards from different builds, although their seeds may give different runs
+    /// Accept parts from different builds, although their seeds may give different runs
     #[arg(long)]
     mixed_builds: bool,
     #[command(flatten)]

@@ -75,7 +75,7 @@ enum Command {
     Run(run::RunCommand),
     /// Run many seeds on all cores, and save each failure as a finding
     Fuzz(Box<fuzz::FuzzCommand>),
-    /// Merge the results of a campaign that ran in shards
+    /// Merge the results of a campaign that ran in parts
     Merge(merge::MergeCommand),
     /// Repeat a seed or a finding; after a code change, verify the fix
     Replay(replay::ReplayCommand),
