@@ -63,7 +63,7 @@ impl Search {
     /// Returns the cell of the column "control": how many seeds the fixed version passed, or how soon it failed.
     pub(super) fn as_control(&self) -> String {
         match &self.seeds {
-            Some(seeds) => format!("{} of {} hold{}", seeds.holds, seeds.runs, seeds.skipped()),
+            Some(seeds) => format!("{} of {} pass{}", seeds.holds, seeds.runs, seeds.skipped()),
             None => format!("**fails** after {:.1} s", self.seconds.max(0.1)),
         }
     }
@@ -196,7 +196,7 @@ mod tests {
         let symptoms = ["is stale", "are lost"].map(String::from);
         assert_eq!(subject.finding(&symptoms), None);
         let search = Search { seconds: 5.0, failure: None, seeds: subject.seeds() };
-        assert_eq!(search.as_control(), "3 of 6 hold, 1 other, 2 undecided");
+        assert_eq!(search.as_control(), "3 of 6 pass, 1 other, 2 undecided");
         write("findings/2.json", r#"{"witness": "writes are lost"}"#);
         assert!(subject.finding(&symptoms).is_some_and(|path| path.ends_with("2.json")));
     }

@@ -63,7 +63,7 @@ impl Search {
         match self.found {
             Some(seed) => format!("**fails** with seed {seed}"),
             None => {
-                format!("{} of {} hold{}", self.count(Verdict::Holds), self.verdicts.len(), self.skipped())
+                format!("{} of {} pass{}", self.count(Verdict::Holds), self.verdicts.len(), self.skipped())
             }
         }
     }

@@ -41,7 +41,7 @@ calls! { |sys|
     /// the dumpable, no-new-privileges and no-huge-pages flags. Other options, such as seccomp, are
     /// unsupported (`EINVAL`).
     Partial prctl(option, second, third).await;
-    /// Only `ADDR_NO_RANDOMIZE`, which always holds.
+    /// Only `ADDR_NO_RANDOMIZE`, which is always set.
     Partial personality(persona);
 
     Full getuid() => Ok(i64::from(sys.ids(User).real));
