@@ -339,7 +339,7 @@ pub(super) struct WorkloadTable {
     /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
     #[serde(default)]
     pub(super) steady: bool,
-    /// The values that are written: "small" (the default), or "distinctive", which can be found in network and disk bytes.
+    /// The values that are written: "distinctive" (the default), which can be found in network and disk bytes, or "small".
     pub(super) values: Option<Values>,
     /// What the adapters of the model `kv` support besides get and put.
     pub(super) supports: Option<Spanned<Vec<Feature>>>,

@@ -10,7 +10,7 @@ const BASE: u64 = 1 << 30;
 const MULTIPLIER: u64 = 0x278d_de6d;
 const INVERSE: u64 = 0x0ec0_db65;
 
-/// The values that are written: "small" (the default), or "distinctive", which can be found in network and disk bytes.
+/// The values that are written: "small", or "distinctive", which can be found in network and disk bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Values {
