@@ -28,7 +28,7 @@ use crate::root;
 #[derive(clap::Args)]
 pub(crate) struct Tidy {}
 
-const RULES: [fn(&Tree) -> Vec<Violation>; 21] = [
+const RULES: [fn(&Tree) -> Vec<Violation>; 22] = [
     faults::faults_pass_the_injector,
     harness::no_cycles_within_folders,
     harness::type_names_are_unique,
@@ -45,6 +45,7 @@ const RULES: [fn(&Tree) -> Vec<Violation>; 21] = [
     plain_words::terms_are_standard,
     purity::protocols_do_no_io,
     remarks::each_remark_has_a_test,
+    remarks::each_remark_is_in_the_manual,
     sizes::files_are_small,
     descriptions::a_folder_has_a_description,
     words::no_open_tasks,
