@@ -1,4 +1,4 @@
-//! Tests the replicated store that the README and the tutorial `docs/start/rust.md` show.
+//! Tests the replicated store that the tutorial `docs/start/rust.md` shows.
 
 use std::process::Command;
 
