@@ -17,6 +17,8 @@ use stormglass_sim::{NodeId, World, guard};
 use self::module::{Module, Rule};
 
 const MAX_FRAMES: usize = 64;
+/// The most callers that are named with the place of a preemption.
+const CALLERS: usize = 3;
 /// The number of calls that tell fault sites apart. With more, each depth of a recursion would have its own sites.
 const SITE_FRAMES: usize = 12;
 /// Parts of the names of the system calls that change a disk.
@@ -60,6 +62,18 @@ impl Frame {
                 (source.contains(".go:") || source.contains(".s:")) && GO_PACKAGES.split(' ').any(is_in);
             !(is_of_go || LIBRARIES.split(' ').any(|part| source.contains(part)))
         })
+    }
+
+    /// Is stricter than [`is_own`](Frame::is_own), on which the signatures of failures depend. It also leaves out the
+    /// rest of Go's standard library, and the wrappers that Go generates for `go` and `defer` statements.
+    pub(crate) fn is_written_by_user(&self) -> bool {
+        let package = self.function.split(['.', '/']).next().unwrap_or_default();
+        let is_of_go = self
+            .source
+            .as_ref()
+            .is_some_and(|source| source.contains(".go:") && source.contains(&format!("/src/{package}/")));
+        let is_wrapper = [".gowrap", ".deferwrap"].iter().any(|part| self.function.contains(part));
+        self.is_own() && !is_wrapper && !(is_of_go && GO_STANDARD.split(' ').any(|name| name == package))
     }
 }
 
@@ -147,10 +161,13 @@ fn unwind(thread: &ThreadState) -> Vec<(Rc<Module>, u64)> {
     calls
 }
 
-/// Describes the innermost place of a thread in the program's own code; or, unless `is_own`, the innermost one.
+/// Describes the innermost place of a thread in the program's own code, with its callers; or, unless `is_own`, the
+/// innermost place in any code.
 pub(crate) fn locate(thread: &ThreadState, is_own: bool) -> Option<String> {
     let frames = frames(thread);
-    frames.iter().find(|frame| frame.is_own()).or(frames.first().filter(|_| !is_own)).map(Frame::to_string)
+    let mut own = frames.iter().filter(|frame| frame.is_written_by_user()).map(Frame::to_string);
+    let Some(place) = own.next() else { return frames.first().filter(|_| !is_own).map(Frame::to_string) };
+    Some(own.take(CALLERS).fold(place, |text, caller| format!("{text}, called from {caller}")))
 }
 
 /// Returns the function on a thread's stack that is at `line`, which is `FILE:LINE` without folders.

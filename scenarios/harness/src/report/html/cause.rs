@@ -119,8 +119,23 @@ fn without_subject<'a>(sentence: &'a str, node: &str) -> &'a str {
     rest.filter(|rest| !rest.starts_with("and ")).unwrap_or(sentence)
 }
 
+fn is_preemption(trace: &Trace<'_>, step: &ReportStep) -> bool {
+    step.kind == StepKind::Note && trace.events[step.first].kind == EventKind::Thread
+}
+
+/// Formats a preemption, with a line for each other thread and for each caller.
+fn preemption_lines(trace: &Trace<'_>, step: &ReportStep) -> String {
+    let text = without_subject(&step.text, trace.name_of(step.node));
+    line(trace, step.listed_at, step.node, text)
+        .replace("; thread ", "\n    thread ")
+        .replace(", called from ", "\n        called from ")
+}
+
 /// Formats a step. Several different answers follow in lines of their own.
 pub(super) fn step_line(trace: &Trace<'_>, step: &ReportStep) -> String {
+    if is_preemption(trace, step) && step.text.contains(", called from ") {
+        return preemption_lines(trace, step);
+    }
     let mut text = cut(without_subject(&step.text, trace.name_of(step.node)), LONGEST);
     // The first line of the payloads is the request, unless that was empty. The other lines begin with an arrow.
     let mut payloads = step.payloads.lines();

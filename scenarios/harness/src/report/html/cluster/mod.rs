@@ -13,7 +13,7 @@ use super::steps::{ReportStep, StepKind};
 use super::trail::{Trail, TrailSubject, disputed_trail, ending_trail, is_failure_of_client, trails};
 use super::words::{cut, without_hex};
 use super::{EventKind, LogEntry, OutageKind, ParsedRun, SpanEnd, SpanKind, Trace};
-use crate::outcome::{FailureSignature, RunResult};
+use crate::outcome::{FailureSignature, RunResult, StoryKind};
 
 /// The maximum number of log entries in a report.
 const MAX_ENTRIES: usize = 30_000;
@@ -55,8 +55,13 @@ impl ClusterView {
         let identities = &outcome.map(RunResult::identities).unwrap_or_default();
         let mut logs = entries(run.trace);
         let mut trails = trails(run, &logs, identities);
-        let is_explained_by_trail =
-            trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
+        // A trail would hide the preemptions that a shrunk command needs, and they say more than its output.
+        let needs_preemptions = run.is_shrunk
+            && outcome.is_some_and(|result| result.profile == StoryKind::Command)
+            && run.trace.of_kind(EventKind::Thread).next().is_some();
+        let is_explained_by_trail = !needs_preemptions
+            && trails.iter().any(|trail| trail.value.is_some())
+            && is_failure_of_client(run, identities);
         // The trails of a named value and of a crash quote the log, so they need no key lines.
         let mut needs_key_lines = !is_explained_by_trail;
         if !is_explained_by_trail {
