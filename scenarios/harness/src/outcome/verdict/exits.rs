@@ -19,6 +19,7 @@ const CRASH_SIGNALS: [i32; 4] = [4, 7, 8, 11];
 const BUG_SIGNALS: [i32; 2] = [8, 11];
 
 const SIGABRT: i32 = 6;
+const SIGKILL: i32 = 9;
 
 /// SIGHUP, SIGINT, SIGPIPE and SIGTERM, with which programs routinely end their children.
 const ROUTINE_SIGNALS: [i32; 4] = [1, 2, 13, 15];
@@ -260,6 +261,9 @@ pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = Tole
         let is_in_sweep =
             process.subject == ProcessKind::Command && process.expectation == Expectation::Workload;
         let is_routine = match exit {
+            // Only the command's own processes can send this signal, and a test stops its servers with it. For the
+            // child of a shell it more often means that `timeout` has expired.
+            Exit::Signal(SIGKILL) => process.subject == ProcessKind::Command && !record.child.is_of_shell,
             Exit::Signal(signal) => ROUTINE_SIGNALS.contains(signal),
             _ => is_in_sweep,
         };
