@@ -1,6 +1,7 @@
 //! The one node of `stormglass exec`, on which the program and the commands around it run one after the other.
 
 use std::cell::RefCell;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::rc::Rc;
 
@@ -13,7 +14,7 @@ use stormglass_harness::internal::{Failure, span};
 use stormglass_sim::NodeId;
 
 use super::hang::Watch;
-use super::named_paths;
+use super::named_paths::NamedPaths;
 use super::steps::Step;
 use super::story::{Command, LONG};
 use super::test_count::TestCount;
@@ -39,6 +40,7 @@ pub(super) struct Running<'a> {
     watch: Rc<Watch>,
     end: Rc<RefCell<Option<ProcessEnd>>>,
     tests: Rc<RefCell<TestCount>>,
+    named: NamedPaths,
 }
 
 /// A step that has exited or hangs.
@@ -67,7 +69,8 @@ impl<'a> Host<'a> {
         let (end, tests) =
             (Rc::<RefCell<Option<ProcessEnd>>>::default(), Rc::<RefCell<TestCount>>::default());
         let (slot, counter) = (end.clone(), tests.clone());
-        let program = watch.listen(command.program(step), world);
+        let named = NamedPaths::default();
+        let program = named.listen(watch.listen(command.program(step), world));
         let program = output::on_end(program, &log, move |end| _ = slot.replace(Some(end)));
         let program = output::sanitizers::watch(program, stage, role, role);
         let program = self.listener.listen(program.on_line(move |_, line| counter.borrow_mut().read(line)));
@@ -89,7 +92,7 @@ impl<'a> Host<'a> {
             world.write_stdin(node, input);
             world.close_stdin(node);
         }
-        Running { host: self, step, node, log, watch, end, tests }
+        Running { host: self, step, node, log, watch, end, tests, named }
     }
 }
 
@@ -108,7 +111,7 @@ impl Running<'_> {
         }
         match &mut result {
             Ok(end) => self.describe(end),
-            Err(hang) => hang.output += &self.hints(),
+            Err(hang) => hang.output += &(self.hints() + &self.about_paths()),
         }
         Ended { step: *step, log: self.log.clone(), result }
     }
@@ -143,19 +146,46 @@ impl Running<'_> {
         hints
     }
 
-    /// Appends the names of the failed tests and the hints to the output. If the command's `test` is among the failed
+    /// Saves the files that the output of a failed program names. Returns the lines that say where they are, and how to
+    /// provide a path that it has missed.
+    fn about_paths(&self) -> String {
+        let Host { command, stage, seed, .. } = self.host;
+        // A sweep lists the files itself.
+        if command.is_swept() {
+            return String::new();
+        }
+        let files = self.named.written(command, stage.world(), self.node);
+        // A finding keeps no files. Its text is part of its digest, and so must not depend on what the host has.
+        let Some(keep) = &command.keep else {
+            let lost = |file: &PathBuf| {
+                format!("\n{} exists only in the simulation: `exec` saves it", file.display())
+            };
+            return files.first().map(lost).unwrap_or_default();
+        };
+        let kept = keep.copy_named(stage.world(), self.node, &command.folder, *seed, &files);
+        kept + &self.named.advice(command).unwrap_or_default()
+    }
+
+    /// Appends the failed tests and the hints to the output. If the command's `test` is among the failed
     /// tests, only that one identifies the failure.
     fn describe(&self, end: &mut ProcessEnd) {
-        let Host { command, stage, shows_output, .. } = self.host;
-        // A sweep lists the files itself.
-        let needs_advice = !end.exit.is_success() && !command.is_swept();
-        let advice = needs_advice.then(|| named_paths::hints(command, stage.world(), self.node, &end.output));
-        if *shows_output {
+        let mut lines = String::new();
+        for name in &end.symptoms.tests {
+            lines += &format!("\nfailed test: {name}");
+            // The output of later tests may have displaced its message.
+            let test = end.symptoms.report.failures.iter().find(|test| test.short_names.contains(name));
+            let message = test.and_then(|test| test.assertion.as_ref()?.lines().next());
+            if let Some(message) = message.filter(|it| !self.host.shows_output && !end.output.contains(it)) {
+                lines += &format!("\n| {}", output::shown(message.as_bytes()));
+            }
+        }
+        if self.host.shows_output {
             end.output.clear();
         }
-        end.output.extend(end.symptoms.tests.iter().flat_map(|name| ["\nfailed test: ", name]));
-        end.output += &self.hints();
-        end.output.extend(advice);
+        end.output += &(lines + &self.hints());
+        if !end.exit.is_success() || !end.symptoms.tests.is_empty() {
+            end.output += &self.about_paths();
+        }
         if let Some(test) = &self.host.command.test {
             end.symptoms.keep_only_test(test);
         }

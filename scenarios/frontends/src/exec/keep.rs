@@ -1,10 +1,19 @@
 //! The files that a program has written and that outlive its world.
 
 use std::path::{Component, Path, PathBuf};
+use std::{env, io};
 
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::write_below;
+use stormglass_harness::internal::{secrets, write_below};
 use stormglass_sim::{NodeId, World, guard};
+
+use super::named_paths::relative;
+
+/// The most files, and the most bytes of each, that are kept because a failed program names them.
+const MAX_NAMED: usize = 16;
+const MAX_NAMED_SIZE: usize = 32 << 20;
+/// With more named files than this, only their folder is shown.
+const MAX_LISTED: usize = 3;
 
 /// What is kept of the first seed and of each that fails.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -17,7 +26,71 @@ pub(super) struct KeptOutputs {
     pub(super) profile: Option<PathBuf>,
 }
 
+/// Writes a file of the host, without following a symbolic link at or below `top`.
+fn write_within(top: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
+    let folder = top.parent().unwrap_or(top);
+    write_below(folder, path.strip_prefix(folder).unwrap_or(path), content)
+}
+
+/// Returns the content of a file without the user's secrets, or the reason why it is not kept.
+fn without_secrets(file: &Path, content: Vec<u8>) -> io::Result<Vec<u8>> {
+    let refuse = |why: &str| Err(io::Error::other(format!("{why}; --keep saves it as it is")));
+    if secrets::is_secret_file(&file.file_name().unwrap_or_default().to_string_lossy()) {
+        return refuse("its name suggests a secret");
+    }
+    if content.len() > MAX_NAMED_SIZE {
+        return refuse("it is large");
+    }
+    let text = String::from_utf8_lossy(&content);
+    match secrets::mask(&text) {
+        masked if masked == text => Ok(content),
+        masked if text.as_bytes() == content => Ok(masked.into_owned().into_bytes()),
+        // A replacement would damage a binary file.
+        _ => refuse("it contains the value of a variable"),
+    }
+}
+
 impl KeptOutputs {
+    /// Returns the host's path for a file of a seed.
+    fn target(&self, file: &Path, cwd: &Path, seed: u64) -> PathBuf {
+        let parts = file.strip_prefix(cwd).unwrap_or(file).components();
+        let mut target = self.folder.join(seed.to_string());
+        target.extend(parts.filter(|it| matches!(it, Component::Normal(_))));
+        target
+    }
+
+    /// Saves files that a failed program has named, and returns lines that say where, each after a line break. The user
+    /// has not asked for them, so secrets are left out, and an error does not change the verdict.
+    pub(super) fn copy_named(
+        &self,
+        world: World,
+        node: NodeId,
+        cwd: &Path,
+        seed: u64,
+        files: &[PathBuf],
+    ) -> String {
+        let here = guard::suspend(env::current_dir).unwrap_or_default();
+        let (mut saved, mut problem) = (Vec::new(), None);
+        for file in files.iter().take(MAX_NAMED) {
+            let target = self.target(file, cwd, seed);
+            let is_kept = self.paths.iter().any(|path| file.starts_with(cwd.join(path)));
+            let content = world.disk(node, |disk| disk.content(file));
+            let write = || {
+                let content = if is_kept { content? } else { without_secrets(file, content?)? };
+                write_within(&self.folder, &target, &content)
+            };
+            match guard::suspend(write) {
+                Ok(()) => saved.push(format!("\nsaved: {}", relative(&target, &here).display())),
+                Err(why) => problem = Some(format!("\n{} is not saved: {why}", file.display())),
+            }
+        }
+        if saved.len() > MAX_LISTED {
+            let folder = relative(&self.folder.join(seed.to_string()), &here);
+            saved = vec![format!("\nsaved: {} files in {}", saved.len(), folder.display())];
+        }
+        saved.into_iter().chain(problem).collect()
+    }
+
     pub(super) fn copy(
         &self,
         world: World,
@@ -26,24 +99,14 @@ impl KeptOutputs {
         seed: u64,
         has_failed: bool,
     ) -> Result<(), String> {
-        // Copies the node's file `from` to the host path `to`, without following a symbolic link at
-        // or below the host path `top`.
         let copy = |from: &Path, to: &Path, top: &Path| {
             let content = world.disk(node, |disk| disk.content(from));
-            let folder = top.parent().unwrap_or(top);
-            guard::suspend(|| write_below(folder, to.strip_prefix(folder).unwrap_or(to), &content?))
+            guard::suspend(|| write_within(top, to, &content?))
                 .map_err(|error| format!("{}: {error}", to.display()))
         };
         let written = |path: &PathBuf| world.files_under(node, &cwd.join(path));
         for file in self.paths.iter().filter(|_| has_failed || seed == self.first_seed).flat_map(written) {
-            let mut target = self.folder.join(seed.to_string());
-            target.extend(
-                file.strip_prefix(cwd)
-                    .unwrap_or(&file)
-                    .components()
-                    .filter(|it| matches!(it, Component::Normal(_))),
-            );
-            copy(&file, &target, &self.folder)?;
+            copy(&file, &self.target(&file, cwd, seed), &self.folder)?;
         }
         let profile =
             self.profile.as_ref().filter(|path| seed == self.first_seed && !written(path).is_empty());

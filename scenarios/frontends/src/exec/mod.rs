@@ -1,6 +1,8 @@
 //! `stormglass exec`: one program under many seeds.
 
 mod build_tools;
+mod go_test;
+mod goroutines;
 mod hang;
 mod host;
 pub(crate) mod input;
@@ -8,6 +10,7 @@ mod keep;
 mod named_paths;
 pub(crate) mod saved;
 mod seeds;
+mod stale;
 mod steps;
 pub(crate) mod story;
 mod sweep;
@@ -178,8 +181,7 @@ impl Exec {
             let outcome = self.one_seed(command, seed)?;
             if outcome.tested.untested_runs() == 0 {
                 verdict = verdict.max(outcome.verdict);
-                has_tested =
-                    has_tested || verdict != Verdict::Holds || !self.skips_all_go_tests(command, seed)?;
+                has_tested = true;
             }
         }
         // The verdict is undecided if none of the programs tested anything. Skip this rule under
@@ -189,31 +191,6 @@ impl Exec {
             verdict = verdict.max(Verdict::Undecided);
         }
         Ok(verdict.exit_code())
-    }
-
-    /// Returns whether a Go test program skips all its tests, and prints a note if so. Go reports
-    /// skips only with `-test.v`. That flag changes a run, so it is used for one additional run.
-    fn skips_all_go_tests(&self, command: &Command, seed: u64) -> Result<bool, CommandError> {
-        let is_go = command
-            .builder
-            .map_or(command.program.extension().is_some_and(|it| it == "test"), |it| it == Builder::Go);
-        if !is_go || command.arguments.iter().any(|word| matches!(word.as_str(), "-test.v" | "-test.v=true"))
-        {
-            return Ok(false);
-        }
-        if self.seed.is_some() {
-            print_note(
-                "the seed runs again with -test.v, to see whether all tests were skipped; that flag avoids this",
-            );
-        }
-        let mut verbose = Command { keep: None, ..command.clone() };
-        verbose.arguments.insert(0, "-test.v".to_owned());
-        let outcome = self.workers.one().run_all(vec![verbose.request(seed)?])?.remove(0);
-        let skips_all = outcome.tested.untested_runs() > 0;
-        if skips_all {
-            print_note("no test ran, because all were skipped: pass variables that enable tests with --env");
-        }
-        Ok(skips_all)
     }
 
     fn commands(&self, first_seed: u64) -> Result<Vec<Command>, Box<dyn Error>> {
@@ -230,7 +207,7 @@ impl Exec {
             return Err("--findings needs a folder of its own, since the program does not see it".into());
         }
         let mut commands = build_tools::expand(Command {
-            program,
+            program: program.clone(),
             arguments: self.command[1..].to_vec(),
             folder,
             environment: self.env.clone(),
@@ -253,6 +230,8 @@ impl Exec {
             max_stall: self.max_stall.unwrap_or(if self.faults { Duration::ZERO } else { MAX_STALL }),
             test: None,
             keep: None,
+            goroutines: None,
+            stale: Vec::new(),
             steps: self.steps(),
         })?;
         if self.faults && commands.iter().any(|command| command.builder.is_some()) {
@@ -266,6 +245,7 @@ impl Exec {
                 format!("--trace needs one test program, and the command has {}", commands.len()).into()
             );
         }
+        go_test::prepare(&mut commands, &program);
         for command in &mut commands {
             command.date_by_certificates();
             let (paths, profile) = (self.keep.clone(), build_tools::profile_of(command));
@@ -311,6 +291,9 @@ impl Exec {
         let outcomes = pool.run_all(vec![RunRequest { trace, shows_logs: true, ..request }]);
         pool.finish_output();
         let outcome = outcomes?.remove(0);
+        if let Some(why) = stale::refusal(&outcome) {
+            return Err(CommandError::Usage(why));
+        }
         if let Some((path, scratch)) = self.trace.as_ref().zip(scratch) {
             write_output(path, &std::fs::read(scratch)?)
                 .map_err(|error| CommandError::usage(format!("--trace {}: {error}", path.display())))?;
@@ -320,6 +303,9 @@ impl Exec {
             Some(_) => format!("{}{digest}{}", headline(&outcome), failure_details(&outcome)),
             None => format!("seed {}: passed after {} (simulated){digest}", outcome.seed, span(outcome.at())),
         });
+        if outcome.verdict.is_failure() {
+            self.goroutines(command, &outcome)?.into_iter().for_each(print_note);
+        }
         self.kept(command).into_iter().chain(remark_lines(&outcome.tested)).for_each(print_note);
         Ok(outcome)
     }

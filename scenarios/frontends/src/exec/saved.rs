@@ -54,8 +54,8 @@ fn read(path: &str) -> Result<Command, Box<dyn std::error::Error>> {
     if !(1..=FORMAT).contains(&format) {
         return Err(format!("format {format}, this version reads format 1 to {FORMAT}").into());
     }
-    // Clear `keep`, because a saved command may be untrusted and must not write to the host.
-    let mut command = Command { keep: None, ..command.try_into()? };
+    // Clear the outputs, because a saved command may be untrusted and must not write to the host.
+    let mut command = Command { keep: None, goroutines: None, ..command.try_into()? };
     stormglass_sim::process::Program::new(&command.program).find()?;
     if let Some(name) = private.filter(|name| recording::is_hash(name)) {
         let kept =
@@ -78,7 +78,7 @@ fn read(path: &str) -> Result<Command, Box<dyn std::error::Error>> {
 impl Command {
     /// Returns the command without what may be secret, and that part as JSON if there is any.
     fn split(&self) -> (Command, Option<Vec<u8>>) {
-        let mut command = Command { keep: None, ..self.clone() };
+        let mut command = Command { keep: None, stale: Vec::new(), ..self.clone() };
         let given = command.environment.iter_mut().filter(|it| it.is_given);
         let private = Private {
             values: given.map(|it| (it.name.clone(), std::mem::take(&mut it.value))).collect(),

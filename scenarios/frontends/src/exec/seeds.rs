@@ -17,7 +17,7 @@ use stormglass_sim::chance::Overrides;
 
 use super::build_tools::Builder;
 use super::story::{Command, long_stall};
-use super::{Exec, headline};
+use super::{Exec, headline, stale};
 
 /// The number of seeds without `--seeds` and `--cpu`.
 const SEEDS: u64 = 100;
@@ -53,6 +53,8 @@ struct Runs {
     failures: BTreeMap<u64, RunResult>,
     kinds: Vec<Kind>,
     tested: Tested,
+    /// Why the command is refused, if a run has started a stale program.
+    refusal: Option<String>,
 }
 
 /// A failing test, or another way in which the program fails.
@@ -126,6 +128,10 @@ impl Exec {
             self.save_kinds(stories, &mut programs, index, command, runs)?;
             Ok(self.kept(command).map_or(Ok(()), |line| self.say(&line))?)
         });
+        // What old code has done says nothing about the user's, so there is no summary.
+        if let Some(why) = all.iter_mut().find_map(|runs| runs.refusal.take()) {
+            return Err(CommandError::Usage(why));
+        }
         let end = ran.err().map(|error| EarlyEnd { error, resume: self.resume(&commands[0], from, &all) });
         let printed =
             if self.json { print_json(&self.report(from, &programs, end.as_ref(), all)) } else { Ok(()) };
@@ -176,6 +182,10 @@ impl Exec {
     ) -> Result<(), CommandError> {
         let request = command.request(from)?;
         programs.run(index, request.command.clone(), self.workers, &mut |outcome, new_failure| {
+            if let Some(why) = stale::refusal(&outcome) {
+                runs.refusal = Some(why);
+                return Err(std::io::ErrorKind::InvalidInput.into());
+            }
             runs.done.insert(outcome.seed);
             runs.tested.add(&outcome.tested);
             if outcome.seed == from {
@@ -197,13 +207,7 @@ impl Exec {
             let request = RunRequest { seed: sample.seed, rules: sample.rules.clone(), ..request };
             programs.is_nondeterministic |= !repeats(self.workers, &request, sample)?;
         }
-        if !programs.allows_no_tests && programs.has_tested(index) {
-            if runs.failures.is_empty() && self.skips_all_go_tests(command, from)? {
-                programs.mark_skipped(index);
-            } else {
-                programs.allows_no_tests = true;
-            }
-        }
+        programs.allows_no_tests |= programs.has_tested(index);
         Ok(())
     }
 
@@ -232,6 +236,13 @@ impl Exec {
             let mildest = outcomes.min_by_key(|outcome| (long_stall(outcome).is_some(), outcome.events));
             let Some(outcome) = mildest else { continue };
             let command = Command { test: kind.is_test.then(|| kind.name.clone()), ..command.clone() };
+            // The first seed is the one whose output was printed.
+            if index < REDUCED
+                && !self.json
+                && let Some(stacks) = self.goroutines(&command, &failures[&kind.seeds[0]])?
+            {
+                self.say(&stacks)?;
+            }
             kind.finding = self.save(
                 stories,
                 &command,

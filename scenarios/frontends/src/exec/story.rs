@@ -11,8 +11,10 @@ use stormglass_sim::Config;
 use stormglass_sim::process::Program;
 
 use super::build_tools::Builder;
+use super::goroutines;
 use super::host::Host;
 use super::keep::KeptOutputs;
+use super::stale::{self, StaleProgram};
 use super::steps::{SUCCEEDED, Step, Steps};
 use crate::certificates::Certificates;
 use crate::stack;
@@ -61,6 +63,12 @@ pub(crate) struct Command {
     /// The test whose failure is the run's, if several fail.
     pub(super) test: Option<String>,
     pub(super) keep: Option<KeptOutputs>,
+    /// The file for the stacks of the goroutines at the failure, if they are wanted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) goroutines: Option<PathBuf>,
+    /// The programs that it must not start, because their sources have changed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) stale: Vec<StaleProgram>,
     /// The commands around the program, if it has any or is swept.
     pub(super) steps: Option<Steps>,
 }
@@ -162,6 +170,10 @@ impl Command {
     }
 
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
+        stale::forbid(&stage, self.stale.clone());
+        if let Some(file) = &self.goroutines {
+            goroutines::watch(&stage, self.test.clone(), file.clone());
+        }
         let host = Host::new(&self, &stage, shows_output, seed);
         // The evidence has the failure that ends the steps early.
         _ = self.steps.clone().unwrap_or_default().run(&host).await;

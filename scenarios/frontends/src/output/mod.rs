@@ -43,6 +43,10 @@ const FRAMES: usize = 8;
 const HEADINGS: [&str; 7] =
     ["panic:", "fatal", "--- fail", "fail:", "exception in thread", "thread '", "assertion"];
 
+/// How the lines begin with which a verbose Go test reports its progress. They would displace its failures.
+const GO_PROGRESS: [&str; 6] =
+    ["=== RUN ", "=== PAUSE ", "=== CONT ", "=== NAME ", "--- PASS: ", "--- SKIP: "];
+
 /// The last lines of both outputs of a program.
 #[derive(Default)]
 struct Tail {
@@ -55,6 +59,9 @@ struct Tail {
 
 impl Tail {
     fn push(&mut self, line: &[u8]) {
+        if GO_PROGRESS.iter().any(|start| line.trim_ascii_start().starts_with(start.as_bytes())) {
+            return;
+        }
         let line = &line[..line.len().min(LINE_LENGTH)];
         self.frames =
             if native_stacks::is_frame(&String::from_utf8_lossy(line)) { self.frames + 1 } else { 0 };

@@ -1,5 +1,6 @@
 //! The stacks of the threads of an executable, with functions and source lines.
 
+pub(crate) mod goroutines;
 pub(crate) mod line_table;
 mod module;
 pub(crate) mod python;

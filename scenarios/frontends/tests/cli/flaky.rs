@@ -31,7 +31,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("flaky::a_pipe_arrives_and_is_not_consumed", a_pipe_arrives_and_is_not_consumed),
     ("flaky::a_socket_arrives_and_is_not_consumed", a_socket_arrives_and_is_not_consumed),
     ("flaky::cargo_builds_once_on_this_machine", cargo_builds_once_on_this_machine),
-    ("flaky::a_failure_names_the_options_for_its_paths", a_failure_names_the_options_for_its_paths),
+    ("flaky::a_failure_names_the_option_for_a_hidden_path", a_failure_names_the_option_for_a_hidden_path),
+    ("flaky::a_failure_keeps_the_files_that_it_names", a_failure_keeps_the_files_that_it_names),
     ("flaky::a_stored_command_opens", a_stored_command_opens),
     ("flaky::procfs_has_mappings_traffic_and_init", procfs_has_mappings_traffic_and_init),
 ];
@@ -54,7 +55,8 @@ fn a_race_within_an_instruction_is_reduced_to_its_line() {
     assert!(!folder.join("findings").exists());
     let found = call(folder, "exec --from 1 --shrink-time 5m -- ./a.out plain")
         .code(1)
-        .stdout("uses the same memory in work (flaky.c:14)");
+        .stdout("uses the same memory in work (flaky.c:14)")
+        .stdout("called from main (flaky.c:39)");
     let finding = found.out.lines().find_map(|line| line.strip_prefix("next: rough replay ")).unwrap();
     call(folder, &format!("replay {finding}")).code(1).stdout("is preempted for");
     assert!(
@@ -201,14 +203,30 @@ fn cargo_builds_once_on_this_machine() {
     call(folder, replay).code(1).stderr("build it again");
 }
 
-fn a_failure_names_the_options_for_its_paths() {
+fn a_failure_names_the_option_for_a_hidden_path() {
     let Some(folder) = story("", "") else { return };
-    let inner = folder.path().join("inner");
+    let (inner, absolute) = (folder.path().join("inner"), folder.path().join("c.sh"));
     fs::create_dir(&inner).unwrap();
-    fs::write(inner.join("t.sh"), "echo page >/tmp/page.html; echo see /tmp/page.html; cat ../c.sh").unwrap();
-    let exec = |options| call(&inner, &format!("exec --seeds 1 --shrink-time 0 {options} -- sh t.sh"));
-    exec("").code(1).stdout("--keep /tmp saves it").stdout("--readable ../c.sh shows it");
-    exec("--readable ../c.sh").code(0);
+    for script in ["cat ../c.sh", "mkdir a; cd a; cat ../../c.sh", &format!("cat {}", absolute.display())] {
+        fs::write(inner.join("t.sh"), script).unwrap();
+        let exec = |options| call(&inner, &format!("exec --seeds 1 --shrink-time 0 {options} -- sh t.sh"));
+        exec("").code(1).stdout("--readable ../c.sh shows it");
+        exec("--readable ../c.sh").code(0);
+    }
+}
+
+fn a_failure_keeps_the_files_that_it_names() {
+    let script = "echo page $TOKEN >/tmp/page.html; echo $TOKEN >token.txt; echo new >s.toml; : >/tmp/other
+        echo see /tmp/page.html, token.txt and s.toml in /tmp.; seq 100; exit 1";
+    let Some(folder) = story("# old", script) else { return };
+    let folder = folder.path();
+    let found = call(folder, "exec --from 1 --seeds 1 --shrink-time 0 --env TOKEN=Secret-4711 -- sh c.sh")
+        .code(1)
+        .stdout("token.txt is not saved");
+    let saved = found.out.lines().filter_map(|line| line.strip_prefix("  saved: "));
+    let contents = Vec::from_iter(saved.map(|path| fs::read_to_string(folder.join(path)).unwrap()));
+    assert_eq!(contents, ["page ${TOKEN}\n", "new\n"]);
+    assert!(fs::read_to_string(folder.join("s.toml")).unwrap().contains("# old"));
 }
 
 fn a_stored_command_opens() {

@@ -61,6 +61,7 @@ fn one_bug_has_one_id_for_each_symptom() {
 
 fn skipped_go_tests_are_no_pass() {
     let Some(folder) = built(ORDERS) else { return };
-    call(folder.path(), "exec --seeds 1 -- ./shop.test -test.run=Shop").code(3).stderr("all were skipped");
+    call(folder.path(), "exec --seeds 1 -- ./shop.test -test.run=Shop").code(3).stdout("no test ran");
+    call(folder.path(), "exec --seed 1 -- ./shop.test -test.run=Shop").code(3).stdout("--- SKIP");
     call(folder.path(), "exec --seeds 1 -- ./shop.test").code(0);
 }

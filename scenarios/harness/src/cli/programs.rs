@@ -11,7 +11,7 @@ use crate::campaign::{
     Campaign, CampaignEvent, CampaignPlan, CampaignResult, KnownFailures, Schedules, StoryTally, Timer,
     Workers,
 };
-use crate::outcome::{EXEC, Failure, MissingEvidence, RunResult, StoryKind, Verdict};
+use crate::outcome::{EXEC, Failure, RunResult, StoryKind, Verdict};
 use crate::report::{self, Overview, VerdictCounts};
 use crate::story::Story;
 use crate::support::{CommandError, CommandResult, interrupt, shell_word};
@@ -145,13 +145,6 @@ impl ExecCampaign {
     pub fn has_tested(&self, program: usize) -> bool {
         let tally = &self.tallies[program];
         !crate::outcome::verdict::is_mostly_untested(tally.runs, tally.tested.untested_runs())
-    }
-
-    /// Records that a program has passed only by skipping all its tests.
-    pub fn mark_skipped(&mut self, program: usize) {
-        let tally = &mut self.tallies[program];
-        *tally.tested.nothing.entry(MissingEvidence::NoTests.summary()).or_default() +=
-            std::mem::take(&mut tally.holds);
     }
 
     /// Records the finding of the failure whose identity has this key.

@@ -49,6 +49,11 @@ pub(crate) fn has_secret_name(name: &str) -> bool {
     parts.any(|part| WORDS.iter().any(|word| is_in(part, word)))
 }
 
+/// Returns whether the name of a file, such as `credentials.json` or `.env`, suggests a secret.
+pub fn is_secret_file(name: &str) -> bool {
+    has_secret_name(name) || name.split('.').any(|part| part == "env")
+}
+
 /// Returns whether a value can be told from ordinary text. Masking `debug` or `/usr/bin` would garble every report.
 fn is_distinctive(name: &str, value: &str) -> bool {
     let is_word = value.chars().all(|c| c.is_ascii_lowercase() || c == '-' || c == '_');

@@ -11,7 +11,7 @@ use stormglass_sim::inputs::{Answer, Kind, Query};
 
 use super::changes::{is_installed, is_setting};
 use crate::outcome::COMMAND_SUFFIX;
-use crate::support::secrets::has_secret_name;
+use crate::support::secrets::is_secret_file;
 use crate::support::{begins_with, cache, os};
 
 const ELF: &[u8] = b"\x7fELF";
@@ -109,7 +109,7 @@ impl Privacy {
         }
         let is_only_for_owner = path.metadata().is_ok_and(|found| os::mode(&found) & 0o004 == 0);
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let suggests_secret = has_secret_name(&name) || name.split('.').any(|part| part == "env");
+        let suggests_secret = is_secret_file(&name);
         if path.starts_with("/etc") {
             let is_credentials = suggests_secret && name != "passwd" || SYSTEM_SETTINGS.contains(&&*name);
             return is_only_for_owner || is_credentials && !path.starts_with("/etc/ssl/certs");
