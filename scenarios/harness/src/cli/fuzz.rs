@@ -21,6 +21,7 @@ use crate::outcome::{PinnedSettings, RunResult, names_story_file};
 use crate::report::{self, Overview, VerdictCounts};
 use crate::run::Catalog;
 use crate::run::inputs::changes::hash_of_variables;
+use crate::story::context::start_of_rounds;
 use crate::support::{
     CommandError, CommandResult, WIDTH, counted, duration, interrupt, print_line, print_note, real_time,
     shell_word, wrapped,
@@ -262,7 +263,7 @@ impl FuzzCommand {
                  To run the whole campaign here, pass --shard 1/1.",
             ));
         }
-        let from = self.from.unwrap_or_else(|| Seed::fresh().0);
+        let from = self.from.unwrap_or_else(|| start_of_rounds(Seed::fresh().0));
         let names: Vec<String> = chosen.iter().map(|story| story.name().to_owned()).collect();
         Ok(CampaignPlan {
             stormglass: build().into(),

@@ -26,6 +26,7 @@ use self::conditions::SeedConditions;
 pub(crate) use self::conditions::{ConditionInputs, ExcludedCondition, planned_condition};
 pub(crate) use self::evidence::RunEvidence;
 pub(crate) use self::faults::{FaultControl, added_events};
+pub(crate) use self::settings::start_of_rounds;
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
 
 /// The inputs of a run, the settings that it has drawn, and the owners of its other state.

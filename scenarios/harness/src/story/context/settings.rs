@@ -9,6 +9,15 @@ use crate::outcome::Remark;
 use crate::story::starts::SharedStarts;
 use crate::support::RandomStream;
 
+/// A number of seeds that is a multiple of every round of up to eight values, of the round of the conditions, and
+/// of the blocks that share boot snapshots in a story with settings.
+const COMMON_ROUND: u64 = 3360;
+
+/// Returns the nearest seed up to `seed` with which all rounds begin, so that the next seeds differ in their settings.
+pub(crate) fn start_of_rounds(seed: u64) -> u64 {
+    seed - seed % COMMON_ROUND
+}
+
 #[derive(Clone)]
 pub(crate) struct DrawnSetting {
     pub(crate) values: Vec<String>,
@@ -36,11 +45,25 @@ impl SeedPosition {
         Self { number: seed / starts.block() * cycle + seed % cycle, cycle }
     }
 
-    /// Returns the index of the value that this position gets, for a setting with `count` values.
-    pub(super) fn assign(self, name: &str, count: usize) -> usize {
+    /// Does the same as `assign`, but gives the second round the order of the first. A campaign from seed 1 begins in
+    /// the middle of a round, and its first seeds thus still get different values.
+    fn assign_setting(self, name: &str, count: usize) -> usize {
+        let place = self.place(count);
+        let is_in_second_round = self.number - place == count as u64;
+        let number = if is_in_second_round { place } else { self.number };
+        Self { number, ..self }.assign(name, count)
+    }
+
+    /// Returns how many positions of its round of `count` come before this one.
+    fn place(self, count: usize) -> u64 {
         // If a cycle is long enough for all values, start a new round with each cycle, so that it covers them all.
         let number = if count as u64 <= self.cycle { self.number % self.cycle } else { self.number };
-        let place = number % count as u64;
+        number % count as u64
+    }
+
+    /// Returns the index of the value that this position gets, for a setting with `count` values.
+    pub(super) fn assign(self, name: &str, count: usize) -> usize {
+        let place = self.place(count);
         // Shuffle the values in a way that depends only on the setting's name and the round.
         let key = name.bytes().fold(mix(self.number - place), |key, byte| mix(key ^ u64::from(byte)));
         let mut round: Vec<_> = (0..count).collect();
@@ -93,7 +116,7 @@ impl RunContext {
     /// Returns the position of the value that a replayed finding has stored, or else of the one that the round assigns.
     fn draw_index(&self, name: &str, values: &[String]) -> usize {
         let options = &self.setup.options;
-        let assigned = self.setup.position().assign(name, values.len());
+        let assigned = self.setup.position().assign_setting(name, values.len());
         let stored_index = |stored: &BTreeMap<String, String>| {
             let value = stored.get(name)?;
             // Try the assigned index first, because the list may contain the same value several times.
@@ -148,7 +171,7 @@ mod tests {
             for (starts, seeds) in [(None, 2 * count as u64 - 1), (snapshots, 15)] {
                 for from in (0..100).chain([u64::MAX - 99]) {
                     let assigned = (from..from + seeds)
-                        .map(|seed| SeedPosition::of(seed, starts).assign("codec", count));
+                        .map(|seed| SeedPosition::of(seed, starts).assign_setting("codec", count));
                     assert_eq!(assigned.collect::<BTreeSet<_>>().len(), count, "from {from}");
                 }
             }
@@ -156,8 +179,24 @@ mod tests {
     }
 
     #[test]
+    fn the_first_seeds_of_a_campaign_get_different_values() {
+        for starts in [None, Some(SharedStarts { seeds: 4, interleaved: 8 })] {
+            for from in [0, 1, start_of_rounds(12_345), start_of_rounds(u32::MAX.into())] {
+                for (name, count) in
+                    ["git", "codec"].into_iter().flat_map(|name| (1..=8).map(move |n| (name, n)))
+                {
+                    let assigned = (from..from + count as u64)
+                        .map(|seed| SeedPosition::of(seed, starts).assign_setting(name, count));
+                    assert_eq!(assigned.collect::<BTreeSet<_>>().len(), count, "{name} from {from}");
+                }
+            }
+        }
+    }
+
+    #[test]
     fn two_settings_meet_in_all_combinations() {
-        let pairs = (0..60).map(|seed| ["a", "b"].map(|name| SeedPosition::of(seed, None).assign(name, 3)));
+        let pairs =
+            (0..60).map(|seed| ["a", "b"].map(|name| SeedPosition::of(seed, None).assign_setting(name, 3)));
         assert_eq!(pairs.collect::<BTreeSet<_>>().len(), 9);
     }
 }
