@@ -58,7 +58,9 @@ pub(super) fn story_files_repeat(
     for story in campaign.tried_stories().filter(|story| stories.profile(story).is_loaded_from_file()) {
         let mut fresh = RunRequest::new(story, campaign.plan().from, None);
         if let Some(FirstRun { request, outcome }) = campaign.first_run(story) {
-            fresh = RunRequest { may_branch: false, ..request.clone() };
+            // The new worker gets the controls of the first run, so that it need not repeat the rehearsals.
+            let controls = outcome.known_controls().or_else(|| request.controls.clone());
+            fresh = RunRequest { may_branch: false, controls, ..request.clone() };
             if comparable_digest(outcome).is_none()
                 || !differ(outcome, &repeat(fresh.clone(), workers.limits())?)
             {
