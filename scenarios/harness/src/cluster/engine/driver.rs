@@ -16,6 +16,7 @@ use stormglass_sim::time::sleep;
 
 use super::cancellation::Cancellation;
 use super::pacer::{IdleClient, Pace, Pacer, RESTART};
+use super::turns::Turns;
 use super::{OpEnding, OpMeter, PhasePlan, Phases, ReplyTally};
 use crate::Stage;
 use crate::outcome::{Capability, RehearsalStep, RequestKind};
@@ -41,6 +42,9 @@ const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A client with a longer mean pause is woken when the ordinary operations end.
 const SLOW_PAUSE: Duration = Duration::from_secs(1);
+
+/// How long clients keep their ordinary pace after the storm or its last action, before they take turns.
+const FULL_PACE: Duration = Duration::from_secs(1);
 
 /// The timeout of a probe that is not expected to work.
 const BRIEF_TIMEOUT: Duration = Duration::from_millis(200);
@@ -167,6 +171,8 @@ pub struct Driver {
     is_paused: Cell<bool>,
     /// Senders that are dropped to wake the slow clients.
     sleepers: RefCell<BTreeMap<usize, oneshot::Sender<()>>>,
+    /// The turns of the last ordinary operations, and those of final reads while none is answered.
+    turns: Turns,
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
     answers: Option<Rc<RefCell<ReplyTally>>>,
@@ -197,6 +203,7 @@ impl Driver {
             read_servers: RefCell::default(),
             is_paused: Cell::default(),
             sleepers: RefCell::default(),
+            turns: Turns::default(),
             busy: Cell::default(),
             answers: phases.answers.clone(),
             adapters: RefCell::default(),
@@ -226,7 +233,13 @@ impl Driver {
             let pause = pace.pause.mul_f64(0.1 + stream.below(1_800_000) as f64 / 1e6);
             let waiting =
                 IdleClient { client, pace, pause, was_answered, needs_restart: adapter.needs_restart() };
-            let bias = self.wait(waiting).await;
+            let mut bias = self.wait(waiting).await;
+            if let Some(bias) = &mut bias
+                && self.await_turn().await
+            {
+                // The ending waits for a write, so a turn is not spent on a read.
+                bias.read_percent = self.plan.weights.read_percent.or(Some(0));
+            }
             if self.is_paused.get() {
                 break;
             }
@@ -273,6 +286,12 @@ impl Driver {
             Either::Left((bias, _)) => bias,
             Either::Right(_) => None,
         }
+    }
+
+    /// Returns whether the client had to rest.
+    async fn await_turn(&self) -> bool {
+        let clients = self.adapters.borrow().len();
+        self.turns.wait(self.stage.world().now(), clients).await
     }
 
     /// Makes the adapter `name` perform its final reads and probes, until it is dismissed.
@@ -340,6 +359,9 @@ impl Driver {
             let began = world.now();
             loop {
                 let is_answered = adapter.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await.is_answer();
+                if is_answered {
+                    self.turns.end();
+                }
                 if is_answered && let Some(next) = adapter.continuation(&read) {
                     read = next;
                     continue;
@@ -349,6 +371,10 @@ impl Driver {
                 }
                 let waited = world.now() - began;
                 sleep(if is_answered { RETRY } else { retry_pause(waited, self.plan.deadline) }).await;
+                // Later the pauses are long anyway, and a turn could come after the deadline.
+                if waited < READ_RETRY_TIME.min(self.plan.deadline / 4) {
+                    self.await_turn().await;
+                }
                 if self.gives_up_reads(damage, is_answered, world.now() - began) {
                     return;
                 }
@@ -390,10 +416,20 @@ impl Driver {
         server.is_none_or(|server| self.read_servers.borrow_mut().insert(server))
     }
 
+    /// Lets the clients work at their ordinary pace for a moment, and then take turns. The check `progress` needs
+    /// clients that keep trying.
+    pub(super) fn slow_down(&self) {
+        self.turns.end();
+        if self.plan.progress.is_none() {
+            self.turns.begin_at(self.stage.world().now() + FULL_PACE);
+        }
+    }
+
     /// Ends the ordinary operations.
     pub(super) fn pause(&self) {
         self.is_paused.set(true);
         self.sleepers.take();
+        self.turns.end();
     }
 
     pub(crate) fn names(&self) -> Vec<String> {
@@ -404,6 +440,11 @@ impl Driver {
     pub(super) fn begin_reads(&self, damage: GroupDamage) {
         self.has_any_read.set(false);
         self.read_servers.take();
+        self.turns.end();
+        // After damage, adapters give up early, and so need all their attempts.
+        if damage == GroupDamage::None {
+            self.turns.begin_at(self.stage.world().now());
+        }
         self.reading.replace(self.names());
         for adapter in self.adapters.borrow().values() {
             _ = adapter.unbounded_send(FinalTask::Read(damage));

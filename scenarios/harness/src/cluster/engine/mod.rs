@@ -33,6 +33,7 @@ mod repetition;
 mod second_leader;
 mod state_trials;
 mod strictness;
+mod turns;
 mod watch;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -339,6 +340,7 @@ impl Phases {
             self.advise_on_faults(participants, front_end).await;
         } else {
             front_end.inject_faults().await;
+            participants.driver.iter().for_each(|driver| driver.slow_down());
         }
         self.blame_unready_servers(participants);
         // The list is empty unless the test declares changes of members.
