@@ -16,6 +16,8 @@ pub(crate) const TESTS: &[Test] = &[
         "phases::an_adapter_finds_a_missing_sync_and_its_operations_shrink",
         an_adapter_finds_a_missing_sync_and_its_operations_shrink,
     ),
+    ("phases::abandoned_calls_are_removed_at_once", abandoned_calls_are_removed_at_once),
+    ("phases::stuck_replicas_are_compared_rarely", stuck_replicas_are_compared_rarely),
     (
         "phases::an_adapter_that_hangs_or_ends_is_started_again",
         an_adapter_that_hangs_or_ends_is_started_again,
@@ -178,6 +180,22 @@ fn an_adapter_finds_a_missing_sync_and_its_operations_shrink() {
     assert!(report["operations"] == 1 && report["faults"] == 1, "{report}");
     std::fs::write(folder.path().join("s.toml"), adapter("sync") + &sequence("power-losses")).unwrap();
     call(folder.path(), "fuzz s.toml --from 1 --seeds 4").code(0);
+}
+
+fn abandoned_calls_are_removed_at_once() {
+    let Some(folder) = story(&(adapter("true") + "[faults]\nkinds = ['power-losses']"), SET) else { return };
+    let conditions = "--setting conditions.cancellation=on --setting conditions.load=steady";
+    let shrunk = call(folder.path(), &format!("shrink s.toml:1 {conditions} --budget 12 -j1 --json"));
+    let report: serde_json::Value = serde_json::from_str(&shrunk.out).unwrap();
+    let has_abandoned = |size: &str| report[size].as_str().unwrap().contains("abandoned call");
+    assert!(has_abandoned("before") && !has_abandoned("after"), "{report}");
+}
+
+fn stuck_replicas_are_compared_rarely() {
+    let toml = format!("{NODE}count = 2\nstate = ['sh', '-c', 'echo looks >&2; echo {{name}}']\n");
+    let Some(ran) = run(&(toml + &sequence("pauses").replace("'db'", "'db1'")), "") else { return };
+    let ran = ran.code(2).stdout("the replicas' answers after 120 s");
+    assert!((5..12).contains(&ran.err.matches("db1: looks").count()), "{}", ran.err);
 }
 
 fn an_adapter_that_hangs_or_ends_is_started_again() {

@@ -48,7 +48,8 @@ pub(super) struct Shrinker<'a> {
     pub(super) needed_stall: Option<Duration>,
     /// The most faults that an otherwise minimal run may have.
     pub(super) max_faults: usize,
-    /// The operations of the original run. They limit the result, since a cluster with fewer faults completes more.
+    /// The most operations that the result may have, since a cluster with fewer faults completes more. They are those
+    /// of the original run, unless more were the price of removing many faults.
     pub(super) max_operations: usize,
     pub(super) other: Option<OtherFailure>,
     /// The latest run with the fewest faults. Removing one fault may delay the failure, so a later run can have more.

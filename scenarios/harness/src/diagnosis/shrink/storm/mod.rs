@@ -23,8 +23,9 @@ use crate::support::{CommandError, Kind, SmallRng};
 
 /// The number of seeds that test whether the failure occurs without any fault.
 const FAULT_FREE_SEEDS: usize = 3;
-/// The most steps of the binary search for the storm's length.
+/// The most steps of the binary search for the storm's length, at first and after each successful variation.
 const BISECTIONS: usize = 4;
+const LATER_BISECTIONS: usize = 2;
 
 /// The number of variations that are drawn at once. It must not depend on the number of workers.
 const ROUND: usize = 16;
@@ -55,7 +56,7 @@ enum ShrinkPhase {
 struct SmallestRuns {
     goal: ShrinkGoal,
     max_operations: usize,
-    /// The smallest run with the original failure, and with no more operations than the original run.
+    /// The smallest run with the original failure, and with at most `max_operations`.
     same: FailingStorm,
     /// A run with fewer faults than `same`, but with another failure or too many operations.
     other: Option<FailingStorm>,
@@ -76,6 +77,7 @@ impl Shrinker<'_> {
     /// faults at all and an earlier end, and then random variations with fewer faults, and with fewer operations.
     pub(super) fn shrink_storm(&mut self, share: f64) -> PassResult {
         self.pin_scripts()?;
+        self.remove_watch()?;
         let Some(same) = self.current_storm() else { return Ok(()) };
         let goal = self.candidates.goal();
         let smallest = SmallestRuns { goal, max_operations: self.max_operations, same, other: None };
@@ -83,7 +85,7 @@ impl Shrinker<'_> {
         let tried = BTreeSet::from([hash(&smallest.same.record.request)]);
         let mut search = StormSearch { shrinker: self, smallest, tried, rng, share };
         search.remove_all_faults()?;
-        search.bisect_length()?;
+        search.bisect_length(BISECTIONS)?;
         // Try the smallest run without the faults that occur periodically or at a rate, such as lost messages.
         search.try_requests(vec![search.smallest.with_any_failure().without_background()])?;
         search.vary(ShrinkPhase::Faults)?;
@@ -153,6 +155,20 @@ impl Shrinker<'_> {
         Ok(())
     }
 
+    /// Keeps later candidates from watching the servers for minutes, unless the failure needs that. The watch comes
+    /// after most failures, so it would only cost time in all the candidates that pass.
+    fn remove_watch(&mut self) -> PassResult {
+        // Only cluster tests watch, and only they count their operations by kind.
+        let is_cluster = !self.outcome.tested.exercised.operations.is_empty();
+        let Some(current) = self.current_storm().filter(|_| is_cluster) else { return Ok(()) };
+        let (goal, mut found) = (self.candidates.goal(), None);
+        self.candidates.first_accepted(&[current.without_watch()], WHOLE_BUDGET, &mut |record| {
+            found = FailingStorm::new(record).filter(|run| run.has(&goal));
+            found.is_some()
+        })?;
+        found.map_or(Ok(()), |run| self.switch_to(&run.record))
+    }
+
     /// Replaces the planners with their recorded steps (scripts), so that removing one fault changes no other.
     fn pin_scripts(&mut self) -> PassResult {
         if self.candidates.is_exhausted() {
@@ -195,9 +211,9 @@ impl StormSearch<'_, '_> {
     }
 
     /// Bisects for the shortest storm after which the run still fails.
-    fn bisect_length(&mut self) -> PassResult {
+    fn bisect_length(&mut self, bisections: usize) -> PassResult {
         let mut too_short = Duration::ZERO;
-        for _ in 0..BISECTIONS {
+        for _ in 0..bisections {
             let smallest = self.smallest.with_any_failure();
             if smallest.size.faults() <= 1 && smallest.size.operations <= FEW_OPERATIONS {
                 break;
@@ -224,7 +240,13 @@ impl StormSearch<'_, '_> {
                 let parent = self.rng.pick(&parents).expect("there are parents");
                 requests.push(phase.draw_variation(parent, self.smallest.max_operations, &mut self.rng));
             }
-            idle_rounds = if self.try_until(requests, deadline)? { 0 } else { idle_rounds + 1 };
+            let has_improved = self.try_until(requests, deadline)?;
+            idle_rounds = if has_improved { 0 } else { idle_rounds + 1 };
+            // The new run has the cause of its failure anywhere in its storm. An earlier end leaves all before it as it
+            // is, so it is the one cut that needs no luck.
+            if has_improved && self.smallest.with_any_failure().has_more_steps_than(FEW_FAULTS) {
+                self.bisect_length(LATER_BISECTIONS)?;
+            }
         }
     }
 
@@ -243,6 +265,7 @@ impl StormSearch<'_, '_> {
             self.tried.remove(&hash(skipped));
         }
         if self.smallest.same.storm_size() < before {
+            self.shrinker.max_operations = self.smallest.max_operations;
             self.shrinker.switch_to(&self.smallest.same.record)?;
         }
         Ok(true)
@@ -292,7 +315,10 @@ impl SmallestRuns {
         if let Some(other) = &self.other {
             // `other` is closer to a useful result, so it gets four times the weight while the phase can gain much.
             let can_gain_much = other.size.faults() > FEW_FAULTS || phase == ShrinkPhase::Operations;
-            parents.extend(std::iter::repeat_n(other, if can_gain_much { 4 } else { 1 }));
+            // The failure that was asked for comes first, as long as it has too many faults to be understood.
+            let is_same_urgent = self.same.size.faults() > FEW_FAULTS + 1 && phase == ShrinkPhase::Faults;
+            parents.extend(std::iter::repeat_n(other, if can_gain_much && !is_same_urgent { 4 } else { 1 }));
+            parents.extend((is_same_urgent && !can_gain_much).then_some(&self.same));
         }
         parents.retain(|parent| idle_rounds < phase.max_idle_rounds(&parent.size));
         parents
@@ -303,7 +329,11 @@ impl SmallestRuns {
         let Some(run) = FailingStorm::new(record) else { return false };
         let is_same = run.has(&self.goal);
         let is_smaller = run.storm_size() < self.same.storm_size();
-        if is_same && is_smaller && run.size.operations <= self.max_operations {
+        // A cluster with fewer faults completes more operations. While faults are many, that is a good trade.
+        let is_worth_operations =
+            self.same.size.faults() > FEW_FAULTS + 1 && run.size.is_much_smaller_than(&self.same.size);
+        if is_same && is_smaller && (run.size.operations <= self.max_operations || is_worth_operations) {
+            self.max_operations = self.max_operations.max(run.size.operations);
             self.other.take_if(|other| other.size.faults() >= run.size.faults());
             self.same = run;
             return true;

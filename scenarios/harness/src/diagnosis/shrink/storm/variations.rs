@@ -1,7 +1,8 @@
 //! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations.
 //!
 //! A *step* is a recorded fault of nodes or links, such as a crash. *Background* faults are those that occur
-//! periodically or at a rate, such as lost messages. A *script* holds all that was planned for one storm.
+//! periodically or at a rate, such as lost messages, and those of the story itself, such as abandoned calls.
+//! A *script* holds all that was planned for one storm.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -13,16 +14,22 @@ use crate::campaign::{RunRequest, SimilarRuns};
 use crate::diagnosis::shrink::candidates::RecordedRun;
 use crate::diagnosis::shrink::goal::ShrinkGoal;
 use crate::diagnosis::shrink::part::{RunPart, RunSize, is_fault, is_operation};
-use crate::diagnosis::shrink::search::keep_only;
+use crate::diagnosis::shrink::search::{calm_streams_of, keep_only};
 use crate::faults::shorten::{MaxIntervals, close_gaps, extend_to_next_fault, fix_times};
 use crate::faults::{AppliedFault, Script};
 use crate::support::{Kind, RandomStream, SmallRng, WORKLOAD_PHASES};
+use crate::weather::conditions::Dimension;
 
 /// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
 const MAX_STEPS: usize = 8;
 
 /// The number of the seed that stands for the run's own. Other numbers select other seeds.
 const OWN_SEED: usize = 0;
+
+/// Returns the name of the stream that decides whether a run watches its servers for minutes.
+fn watch_stream() -> String {
+    RandomStream::Setting(&Dimension::Watch.setting()).to_string()
+}
 
 /// A failing run whose request has the scripts of its storms. Only the last storm is varied.
 pub(super) struct FailingStorm {
@@ -69,6 +76,10 @@ impl FailingStorm {
         StormSize { faults: self.size.faults(), operations: self.size.operations }
     }
 
+    pub(super) fn has_more_steps_than(&self, count: usize) -> bool {
+        self.steps.len() > count
+    }
+
     /// Returns the length of the storm, or of the run if that ended sooner.
     pub(super) fn length(&self) -> Duration {
         self.script.lasts.min(self.record.outcome.at())
@@ -78,13 +89,44 @@ impl FailingStorm {
         edited(self.record.request.clone(), |script| script.end_at(time))
     }
 
+    pub(super) fn without_watch(&self) -> RunRequest {
+        let mut request = self.record.request.clone();
+        request.overrides.points.remove(&watch_stream());
+        request.overrides.calm(watch_stream());
+        request
+    }
+
     pub(super) fn without_background(&self) -> RunRequest {
-        edited(self.record.request.clone(), |script| script.retain_background(|| false))
+        edited(self.without_story_faults(self.record.request.clone()), |script| {
+            script.retain_background(|| false)
+        })
+    }
+
+    /// Returns the decisions of the faults that the story itself has injected.
+    fn story_faults(&self) -> Vec<Decision> {
+        let is_of_story =
+            |decision: &&Decision| RunPart::of(&decision.stream) == RunPart::Story && is_fault(decision);
+        self.record.decisions.iter().filter(is_of_story).cloned().collect()
+    }
+
+    fn without_story_faults(&self, request: RunRequest) -> RunRequest {
+        RunRequest { overrides: calm_streams_of(&request.overrides, &self.story_faults()), ..request }
+    }
+
+    /// Keeps some of the story's own faults, and usually at most half of them.
+    fn with_some_story_faults(&self, request: RunRequest, rng: &mut SmallRng) -> RunRequest {
+        let all = self.story_faults();
+        if all.is_empty() {
+            return request;
+        }
+        let count = (all.len() >> rng.below(4)).max(1);
+        let start = below(rng, all.len() - count + 1);
+        RunRequest { overrides: keep_only(&request.overrides, &all, &all[start..start + count]), ..request }
     }
 
     /// Returns a run without faults. Other seeds get half of the storm, because healthy servers are slow to simulate.
     pub(super) fn without_faults(&self, seed: usize) -> RunRequest {
-        edited(self.with_steps(Vec::new(), seed), |script| {
+        edited(self.without_story_faults(self.with_steps(Vec::new(), seed)), |script| {
             script.retain_background(|| false);
             script.final_restart = None;
             script.end_at(if seed == OWN_SEED { self.length() } else { self.length() / 2 });
@@ -119,10 +161,15 @@ impl FailingStorm {
         match rng.below(100) {
             0..25 => self.moved_forward(self.consecutive_steps(rng), rng),
             25..60 => self.moved_forward(self.related_steps(rng), rng),
+            60..72 if self.steps.len() > MAX_STEPS => self.moved_forward(self.steps_of_few_kinds(rng), rng),
             60..80 => self.moved_forward(self.thinned_steps(rng), rng),
             // Many background faults are hard to vary, so try a new seed, which may fail in a simpler way.
             80..90 if self.size.faults() > self.steps.len() + MAX_STEPS => {
-                self.similar.plain(below(rng, u32::MAX as usize))
+                let mut request = self.similar.plain(below(rng, u32::MAX as usize));
+                if self.record.request.overrides.calms(&watch_stream()) {
+                    request.overrides.calm(watch_stream());
+                }
+                request
             }
             80..85 => self.ending_sooner(rng),
             // The run stays the same up to the first removed fault, so a lucky beginning is kept.
@@ -236,6 +283,16 @@ impl FailingStorm {
         chosen.into_iter().map(|index| self.steps[index].clone()).collect()
     }
 
+    /// Picks all steps of the kind of one of the last steps, and perhaps those of a second kind. A failure that needs
+    /// luck keeps most of its chances this way.
+    fn steps_of_few_kinds(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+        let mut kinds = vec![self.steps[rng.skewed(self.steps.len())].kind];
+        if rng.percent(50) {
+            kinds.push(self.steps[below(rng, self.steps.len())].kind);
+        }
+        self.steps.iter().filter(|step| kinds.contains(&step.kind)).cloned().collect()
+    }
+
     /// Leaves out all steps of one kind, or up to a third of all.
     fn thinned_steps(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
         let mut steps = self.steps.clone();
@@ -292,7 +349,13 @@ impl FailingStorm {
         let has_room_for_restart = steps.len() + 1 < self.size.faults();
         let keeps_rates = self.has_background_faults() && rng.percent(self.percent_with_rates());
         let seed = if rng.percent(40) { OWN_SEED } else { below(rng, u32::MAX as usize) };
-        edited(self.with_steps(steps, seed), |script| {
+        let request = self.with_steps(steps, seed);
+        let request = if keeps_rates {
+            self.with_some_story_faults(request, rng)
+        } else {
+            self.without_story_faults(request)
+        };
+        edited(request, |script| {
             script.end_at(end);
             script.retain_background(|| keeps_rates && rng.percent(70));
             // 0 is the index of the server that restarts first.
