@@ -119,8 +119,8 @@ impl World {
         with_world(|world| world.executables.timing = timing);
     }
 
-    /// Marks the end of the executables' startup. From now on, seven in eight seeds prolong the
-    /// short sleeps of Go's monitor thread; the other seeds keep exact timers.
+    /// Marks the end of the executables' startup. From now on, seven in eight seeds wake the
+    /// idle threads of Go's runtime late; the other seeds keep exact timers.
     #[doc(hidden)]
     pub fn end_startup(self) {
         let prolongs_naps = self.stream("naps").below(8) > 0;

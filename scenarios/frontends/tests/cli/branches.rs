@@ -210,18 +210,18 @@ def millis(*call):
     began = time.monotonic()
     libc.syscall(*call)
     return round((time.monotonic() - began) * 1000)
-nap = lambda: millis(35, (ctypes.c_long * 2)(0, 20000), None)
+nap = lambda nanos=20000: millis(35, (ctypes.c_long * 2)(0, nanos), None)
 poll = lambda timeout: millis(281, libc.epoll_create(1), bytes(16), 1, timeout, None)
 _thread.start_new_thread(time.sleep, (99,))
 print('ready', flush=True)
 time.sleep(0.05)
-idle = poll(9), nap(), poll(1), poll(9)
+idle = poll(9), nap(), nap(3000), poll(1), poll(9)
 _thread.start_new_thread(lambda: (time.sleep(0.001), os.read(os.pipe()[0], 1)), ())
 print('naps', *idle, nap(), nap(), flush=True)
 time.sleep(99)";
     let Some(folder) = python_story(script) else { return };
     let mut runs = (0..60).map(|seed| call(folder.path(), &format!("run s.toml --seed {seed} --logs")));
-    for naps in ["naps 9 10 2 13 1 0", "naps 9 0 1 9 0 0"] {
+    for naps in ["naps 9 10 0 2 13 1 0", "naps 9 0 0 1 9 0 0"] {
         assert!(runs.any(|ran| (ran.out + &ran.err).contains(naps)), "{naps}");
     }
     set_timing(folder.path(), "workarounds = ['jvm', 'python']");

@@ -152,15 +152,10 @@ impl Thread {
                 memory.put(b, &self.leftovers.robust_list)?;
                 memory.put(c, &size_of::<[u64; 3]>()).map(|()| 0)
             }
-            _ => {
-                let _working = self.machine.naps.begin(call);
-                let value = match self.caller(memory).call(&self.machine.naps.delay_poll(call)).await {
-                    Err(Failure::Native) => memory.change(call.number, call.arguments),
-                    result => result,
-                }?;
-                self.prolong_nap(call).await;
-                Ok(value)
-            }
+            _ => match self.call_kernel(call, memory).await {
+                Err(Failure::Native) => memory.change(call.number, call.arguments),
+                result => result,
+            },
         }
     }
 }

@@ -27,7 +27,6 @@ use crate::engine::lifecycle::{self, NodeStatus, StopKind};
 use crate::engine::property::found;
 use crate::engine::{CONTEXT, with_world};
 use crate::linux::kernel::{Boot, Kernel, Process, Result, Signal};
-use crate::linux::quirks::go::Naps;
 use crate::outcome::FindingKind;
 use crate::process::ProcessCode;
 use crate::process::debugger::Ending;
@@ -50,7 +49,6 @@ pub(super) struct Machine {
     pub(super) sightings: Sightings,
     /// The code of the processes that have exited last.
     pub(super) exited: RefCell<Vec<ProcessCode>>,
-    pub(super) naps: Naps,
     /// The unsupported features requested by each process or by its failed children.
     absent: RefCell<BTreeMap<libc::pid_t, BTreeSet<String>>>,
     spaces: RefCell<Vec<Weak<Space>>>,
@@ -192,7 +190,6 @@ impl Machine {
             stalls: Stalls::new(node, program),
             sightings: Sightings::default(),
             exited: RefCell::default(),
-            naps: Naps::default(),
             absent: RefCell::default(),
             has_handled_stop: false.into(),
             spaces: RefCell::default(),
@@ -297,7 +294,6 @@ impl Machine {
             self.tasks.borrow_mut().retain(|other| !Rc::ptr_eq(other, task));
         }
         drop(slot);
-        self.naps.end_turn();
         // A write may be waiting for room.
         self.deliver_output(&task.process);
         match std::task::ready!(poll) {

@@ -31,6 +31,8 @@ pub(super) struct Pace {
     pub(super) refills: u32,
     rounds: u32,
     pub(super) paused: Duration,
+    /// Its state when it last passed the end of a known spin loop, unless it has made a call since.
+    pub(super) last_round: Option<u64>,
     /// The length of the loop in which it was last parked, and whether it still is.
     pub(super) last_loop: usize,
     pub(super) is_parked: bool,
@@ -61,7 +63,7 @@ impl Pace {
 impl Thread {
     /// Notes that a system call has returned. Returns whether it has waited.
     pub(super) fn note_call(&mut self, call: Call, result: &Result) -> bool {
-        self.pace = Pace { refills: 0, rounds: 0, paused: Duration::ZERO, ..self.pace };
+        self.pace = Pace { refills: 0, rounds: 0, paused: Duration::ZERO, last_round: None, ..self.pace };
         let is_output = is_write(call)
             && matches!(result, Ok(1..))
             && self.caller(&*self.space).is_on_disk(Fd::from_register(call.arguments[0]));
@@ -153,6 +155,7 @@ impl Thread {
     pub(super) async fn pause(&mut self) {
         let time = self.pace.paused.clamp(timing::MIN_SPIN_PAUSE, timing::MAX_SPIN_PAUSE);
         self.pace.paused += time;
+        self.space.naps.need_spares();
         self.compute(time).await;
     }
 

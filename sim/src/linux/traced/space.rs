@@ -8,12 +8,14 @@ use std::rc::Rc;
 use super::layout::{self, Layout};
 use super::meter::Meter;
 use super::preemption::Code;
+use super::spin::RIVAL_STEPS;
 use super::tracee::Tracee;
 use super::{arch, image, maps, patches, snapshot};
 use crate::linux::kernel::abi::Flags;
 use crate::linux::kernel::{
     Arguments, Key, Memory, MemoryUse, Process, Result, ensure, errno, known_flags, refuse,
 };
+use crate::linux::quirks::go::Naps;
 use crate::linux::syscall::page_size;
 
 /// The floating-point and vector registers of a thread. They are out of date while its space has them.
@@ -31,6 +33,9 @@ pub(super) struct Space {
     pub(super) auxiliary: RefCell<Vec<u8>>,
     pub(super) code: RefCell<Code>,
     pub(super) meter: Meter,
+    pub(super) naps: Naps,
+    /// What is left of [`RIVAL_STEPS`].
+    pub(super) rival_steps: Cell<usize>,
     /// The values of [`LIMITS`] that the real process has.
     limits: Cell<[u64; 2]>,
     /// The registers of the thread that has run last.
@@ -65,6 +70,8 @@ impl Space {
             loaded,
             anonymous,
             meter: Meter::default(),
+            naps: Naps::default(),
+            rival_steps: Cell::new(RIVAL_STEPS),
             limits: Cell::new([u64::MAX; 2]),
         }
     }

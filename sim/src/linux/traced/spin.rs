@@ -5,6 +5,7 @@
 //! not matter how often it has run. The thread is parked at a state that only depends on the loop. In every other case it just
 //! continues, so real time leaves no trace. A loop that counts has no such state: see [`crate::Sim::pause_in`].
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::hash::{Hash, Hasher};
@@ -28,14 +29,20 @@ pub(super) const LIMIT: Duration = Duration::from_secs(10);
 /// The steps of a search for a loop, for each tick so far. This bounds the share of time that searches take.
 const STEPS_PER_TICK: usize = 64;
 const MAX_STEPS: usize = 1 << 15;
+/// The steps of a process's first search while another thread could run, so that a loop is likely. Each search that
+/// finds none halves them.
+pub(super) const RIVAL_STEPS: usize = 2048;
 
 /// How a turn of a thread has ended.
 pub(super) enum Halt {
     Stopped(Stop),
     /// It has made the steps of a walk.
     Walked,
-    /// It is at the start of a loop of this many instructions.
-    Spins(usize),
+    /// It is at the start of a loop of `length` instructions. The last one of the loop's own function is at `end`.
+    Spins {
+        length: usize,
+        end: u64,
+    },
     /// It has gone round the loop in which it was parked.
     StillSpins,
     /// It has exceeded [`LIMIT`], perhaps in a loop through this address.
@@ -44,12 +51,13 @@ pub(super) enum Halt {
     Exceeds(String),
 }
 
-/// Runs a program. `last_loop` is the length of the loop in which it was last parked. `measure` is called at each tick, and
-/// describes a limit that is exceeded.
-pub(super) fn run(
+/// Runs a program. `last_loop` is the length of the loop in which it was last parked, and `rival_steps` returns what is left of
+/// [`RIVAL_STEPS`] if it has a rival. `measure` is called at each tick, and describes a limit that is exceeded.
+pub(super) fn run<'a>(
     turn: &Turn<'_>,
     last_loop: usize,
     is_parked: bool,
+    rival_steps: impl Fn() -> Option<&'a Cell<usize>>,
     measure: impl Fn() -> Option<String>,
 ) -> Result<Halt> {
     // Neither this state nor this length depends on real time, so parking it again needs no proof.
@@ -75,11 +83,19 @@ pub(super) fn run(
         let most = ticks * STEPS_PER_TICK;
         let count = if has_moved && most <= MAX_STEPS { most / 8 } else { most };
         // The first tick may come at once.
-        if ticks > 1
-            && ticks.is_power_of_two()
-            && let Some(halt) = search(turn, count.max(2 * last_loop).min(MAX_STEPS))?
-        {
-            return Ok(halt);
+        if ticks == 1 || !ticks.is_power_of_two() {
+            continue;
+        }
+        let rival_steps = rival_steps();
+        let count = count.max(2 * last_loop).max(rival_steps.map_or(0, Cell::get));
+        match search(turn, count.min(MAX_STEPS))? {
+            Some(halt @ Halt::Spins { .. }) => return Ok(halt),
+            halt => {
+                rival_steps.inspect(|steps| steps.update(|steps| steps / 2));
+                if let Some(halt) = halt {
+                    return Ok(halt);
+                }
+            }
         }
     }
     locate_loop(turn)
@@ -115,7 +131,7 @@ fn state(tracee: &Tracee) -> Result<u64> {
     Ok(state_of(&tracee.registers()?))
 }
 
-fn state_of(registers: &Registers) -> u64 {
+pub(super) fn state_of(registers: &Registers) -> u64 {
     hash(registers.state())
 }
 
@@ -136,28 +152,52 @@ fn observe(turn: &Turn<'_>, count: usize, mut each: impl FnMut(&Registers)) -> R
     turn.tracee.set_registers(&registers).map(|()| None)
 }
 
-/// Searches for a loop within `count` steps. Returns `None` if the program should just continue.
-fn search(turn: &Turn<'_>, count: usize) -> Result<Option<Halt>> {
-    let mut states = Vec::with_capacity(count);
-    if let Some(stop) = observe(turn, count, |registers| states.push(state_of(registers)))? {
-        return Ok(Some(Halt::Stopped(stop)));
+/// The states that a thread has passed, and its stack pointer and address in each.
+#[derive(Default)]
+struct Path {
+    states: Vec<u64>,
+    places: Vec<(u64, u64)>,
+}
+
+impl Path {
+    fn extend(&mut self, turn: &Turn<'_>, count: usize) -> Result<Option<Stop>> {
+        observe(turn, count, |registers| {
+            self.states.push(state_of(registers));
+            self.places.push((registers.sp, registers.pc));
+        })
     }
-    let length = period(&states);
-    if 2 * length > count {
-        return Ok(None);
+}
+
+/// Searches for a loop within about `most` steps. Returns `None` if the program should just continue.
+fn search(turn: &Turn<'_>, most: usize) -> Result<Option<Halt>> {
+    let (mut path, mut refuted) = (Path::default(), 0);
+    while path.states.len() < most {
+        let more = (path.states.len() / 4).max(STEPS_PER_TICK).min(most - path.states.len());
+        if let Some(stop) = path.extend(turn, more)? {
+            return Ok(Some(Halt::Stopped(stop)));
+        }
+        let length = period(&path.states);
+        if 2 * length > path.states.len() || length == refuted {
+            continue;
+        }
+        let Some(before) = whole_state(turn.tracee) else { return Ok(None) };
+        if let Some(stop) = path.extend(turn, length)? {
+            return Ok(Some(Halt::Stopped(stop)));
+        }
+        // An inner loop that counts in memory may be part of a longer cycle, so the search continues.
+        if whole_state(turn.tracee) != Some(before) {
+            refuted = length;
+            continue;
+        }
+        // The program is at the first of these states.
+        let last = path.states.len() - 1;
+        let (cycle, places) = (&path.states[last - length..last], &path.places[last - length..last]);
+        let from = |start: &usize| cycle[*start..].iter().chain(&cycle[..*start]);
+        let least = (0..length).min_by(|one, other| from(one).cmp(from(other))).unwrap_or(0);
+        let end = places.iter().max().map_or(0, |(_, address)| *address);
+        return Ok(Some(steps(turn, least)?.map_or(Halt::Spins { length, end }, Halt::Stopped)));
     }
-    let Some(before) = whole_state(turn.tracee) else { return Ok(None) };
-    if let Some(stop) = steps(turn, length)? {
-        return Ok(Some(Halt::Stopped(stop)));
-    }
-    if whole_state(turn.tracee) != Some(before) {
-        return Ok(None);
-    }
-    // The program is at the first of these states.
-    let cycle = &states[count - 1 - length..count - 1];
-    let from = |start: &usize| cycle[*start..].iter().chain(&cycle[..*start]);
-    let least = (0..length).min_by(|one, other| from(one).cmp(from(other))).unwrap_or(0);
-    Ok(Some(steps(turn, least)?.map_or(Halt::Spins(length), Halt::Stopped)))
+    Ok(None)
 }
 
 /// Returns the least distance at which all elements repeat, by the failure function of Knuth, Morris and Pratt.
@@ -175,8 +215,10 @@ fn period(states: &[u64]) -> usize {
 
 /// Returns a hash of all registers, and of all writable pages that the program has touched. `None` if Linux does not tell them.
 fn whole_state(tracee: &Tracee) -> Option<u64> {
-    /// The most pages that are read at once, and the bits that say that one is in memory or swapped out.
+    /// The most pages whose entries are read at once, and the most whose bytes are.
     const PIECE: u64 = 1 << 12;
+    const READ: usize = 32;
+    /// The bits of an entry that say that its page is in memory or swapped out.
     const TOUCHED: u8 = 0xc0;
     let mut bytes = Vec::new();
     tracee.get_vectors(&mut bytes).ok()?;
@@ -194,10 +236,14 @@ fn whole_state(tracee: &Tracee) -> Option<u64> {
         for start in (first..end).step_by(PIECE as usize) {
             let mut entries = vec![0; 8 * PIECE.min(end - start) as usize];
             table.read_exact_at(&mut entries, 8 * start).ok()?;
-            for (page, _) in (start..).zip(entries.chunks(8)).filter(|(_, entry)| entry[7] & TOUCHED != 0) {
+            let touched = (start..).zip(entries.chunks(8)).filter(|(_, entry)| entry[7] & TOUCHED != 0);
+            let pages = Vec::from_iter(touched.map(|(page, _)| page));
+            for adjacent in pages.chunk_by(|one, next| one + 1 == *next).flat_map(|run| run.chunks(READ)) {
                 bytes.clear();
-                tracee.read(page * page_size(), page_size() as usize, &mut bytes).ok()?;
-                all = hash((all, page, &bytes));
+                tracee
+                    .read(adjacent[0] * page_size(), adjacent.len() * page_size() as usize, &mut bytes)
+                    .ok()?;
+                all = hash((all, adjacent[0], &bytes));
             }
         }
     }

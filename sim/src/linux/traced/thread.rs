@@ -138,8 +138,9 @@ impl Thread {
         let page = machine.launcher.page();
         page.processor.store(self.kernel.processor().into(), Relaxed);
         let turn = Turn::of(self);
+        let rival_steps = || self.has_rival().then_some(&space.rival_steps);
         let run = || match steps {
-            0 => spin::run(&turn, self.pace.last_loop, is_parked, || self.measure()),
+            0 => spin::run(&turn, self.pace.last_loop, is_parked, rival_steps, || self.measure()),
             _ => spin::walk(&turn, steps),
         };
         let run = || self.past_tracepoints(is_parked || steps > 0 || !loops.is_empty(), run);
@@ -158,8 +159,11 @@ impl Thread {
     /// Runs the program until it stops, and does what the stop asks for.
     async fn run_once(&mut self) -> Next {
         let (loops, mut interrupted) = (self.known_loops(), None);
-        match self.resume(&loops)? {
-            Halt::Stopped(Stop::Fault(libc::SIGTRAP)) if self.is_at_breakpoint() => {
+        let halt = self.resume(&loops)?;
+        let is_at_breakpoint = self.is_at_breakpoint();
+        self.restore_breakpoint();
+        match halt {
+            Halt::Stopped(Stop::Fault(libc::SIGTRAP)) if is_at_breakpoint => {
                 self.reach_breakpoint().await?;
                 return self.deliver(None).await;
             }
@@ -178,9 +182,9 @@ impl Thread {
                 return self.deliver(None).await;
             }
             Halt::Stopped(_) => interrupted = self.system_call().await?,
-            Halt::Spins(length) => {
+            Halt::Spins { length, end } => {
                 self.pace.last_loop = length;
-                self.park().await;
+                if self.watch_loop(end) { self.pause().await } else { self.park().await }
             }
             Halt::StillSpins => self.park().await,
             Halt::Computes(address) => {

@@ -24,6 +24,11 @@ use crate::schedule::strategy::Dice;
 /// The most sites between one that was reached and a neighbour that gets a breakpoint.
 const NEIGHBOURS: u64 = 24;
 
+/// The most spin loops that are remembered.
+const MAX_LOOPS: usize = 8;
+/// The most stops at their ends that a stall costs if no thread spins.
+const PASSES: u32 = 8;
+
 /// A file of code. All its mappings share one descriptor.
 struct CodeFile {
     file: Rc<File>,
@@ -58,6 +63,10 @@ pub(crate) struct Code {
     tracepoints: BTreeMap<u64, Patch>,
     /// The addresses at which threads have stopped, for each owner.
     reached: [Vec<u64>; 2],
+    /// The ends of the [spin loops](super::loops) that were proven.
+    loops: Vec<u64>,
+    /// How often threads may still pass these without spinning, before the breakpoints go until the next stall.
+    passes: u32,
     pub(super) shares_memory: bool,
     /// The number of calls of `membarrier`.
     pub(crate) barriers: u64,
@@ -95,6 +104,11 @@ impl Region {
 
 fn any<'a, T>(items: &'a [T], dice: &mut Dice) -> Option<&'a T> {
     items.get(dice.below(items.len().max(1) as u64) as usize)
+}
+
+/// Writes a breakpoint to each address, and returns the old code.
+fn set_all(tracee: &Tracee, addresses: &[u64]) -> Vec<Option<Patch>> {
+    tracee.patch_all(&Vec::from_iter(addresses.iter().map(|address| (*address, BREAKPOINT))))
 }
 
 impl Code {
@@ -138,6 +152,7 @@ impl Code {
             self.remove(tracee, address);
         }
         self.remove_tracepoints(tracee, range.clone());
+        self.loops.retain(|end| !range.contains(end));
     }
 
     pub(crate) fn mappings(&self) -> Vec<MappedCode> {
@@ -190,7 +205,7 @@ impl Code {
         addresses.sort_unstable();
         addresses.dedup();
         addresses.retain(|address| !self.has_breakpoint(*address));
-        for (address, replaced) in addresses.iter().zip(tracee.patch_all(&addresses, BREAKPOINT)) {
+        for (address, replaced) in addresses.iter().zip(set_all(tracee, &addresses)) {
             if let Some(replaced) = replaced {
                 self.record(*address, replaced, owner);
             }
@@ -223,7 +238,7 @@ impl Code {
         sites.sort_unstable();
         sites.dedup();
         sites.retain(|site| !self.has_breakpoint(*site) && !self.tracepoints.contains_key(site));
-        let replaced = tracee.patch_all(&sites, BREAKPOINT);
+        let replaced = set_all(tracee, &sites);
         self.tracepoints
             .extend(sites.into_iter().zip(replaced).filter_map(|(site, byte)| Some((site, byte?))));
     }
@@ -234,11 +249,9 @@ impl Code {
 
     /// Returns whether there were any.
     pub(super) fn remove_tracepoints(&mut self, tracee: &Tracee, range: impl RangeBounds<u64>) -> bool {
-        let addresses = Vec::from_iter(self.tracepoints.range(range).map(|(address, _)| *address));
-        for (address, replaced) in addresses.iter().filter_map(|it| self.tracepoints.remove_entry(it)) {
-            _ = tracee.patch(address, replaced);
-        }
-        !addresses.is_empty()
+        let patches = Vec::from_iter(self.tracepoints.range(range).map(|(address, old)| (*address, *old)));
+        patches.iter().for_each(|(address, _)| _ = self.tracepoints.remove(address));
+        !tracee.patch_all(&patches).is_empty()
     }
 
     pub(super) fn note_reached(&mut self, address: u64, owner: Owner) {
@@ -272,6 +285,34 @@ impl Code {
     /// Sets a breakpoint at each of these functions.
     pub(super) fn insert_at_locks(&mut self, tracee: &Tracee) {
         self.insert_all(tracee, self.locks().collect(), Owner::Runtime);
+    }
+
+    /// Remembers the end of a spin loop, unless it is in generated code. Returns whether it has a breakpoint now.
+    pub(super) fn add_loop(&mut self, tracee: &Tracee, end: u64) -> bool {
+        if self.region(end).is_some() && !self.ends_loop(end) && self.loops.len() < MAX_LOOPS {
+            self.loops.push(end);
+        }
+        self.insert_at_loops(tracee);
+        self.ends_loop(end) && self.has_breakpoint(end)
+    }
+
+    pub(super) fn ends_loop(&self, address: u64) -> bool {
+        self.loops.contains(&address)
+    }
+
+    pub(super) fn insert_at_loops(&mut self, tracee: &Tracee) {
+        self.passes = PASSES;
+        self.insert_all(tracee, self.loops.clone(), Owner::Runtime);
+    }
+
+    pub(super) fn insert_at_loop(&mut self, tracee: &Tracee, end: u64) {
+        self.insert(tracee, Some(end), Owner::Runtime);
+    }
+
+    /// Counts a pass of a loop's end. Returns whether its breakpoint may stay.
+    pub(super) fn spend_pass(&mut self) -> bool {
+        self.passes = self.passes.saturating_sub(1);
+        self.passes > 0
     }
 
     /// Sets a breakpoint at a site, or `distance` sites from it.

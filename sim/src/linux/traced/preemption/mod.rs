@@ -3,13 +3,14 @@
 //! [`sites`] finds the instructions in a binary that may access shared memory, and [`code`]
 //! sets breakpoints on some of them. [`stalls`] decides whether to stall (briefly suspend) a thread
 //! at a breakpoint or system call, and [`handoffs`] adds stalls when threads wake each other.
-//! [`stacks`] and [`tracepoints`] tell the test where threads are.
+//! [`loops`] pauses the threads that spin behind a stall. [`stacks`] and [`tracepoints`] tell the test where threads are.
 //!
 //! JIT-compiled code cannot be analysed in advance. A thread is stopped there by a hardware
 //! breakpoint on a return address, and then *walks*: it is single-stepped a random number of times.
 
 mod code;
 mod handoffs;
+mod loops;
 mod sites;
 mod stacks;
 mod stalls;
@@ -62,6 +63,8 @@ pub(super) struct Preemption {
     was_stalled: Cell<bool>,
     /// Its steps in generated code.
     walked: u64,
+    /// The address of a breakpoint that is set again at the thread's next stop, which saves a single step over it.
+    passed: Option<u64>,
     /// The single steps that it makes when it continues.
     pub(super) steps: usize,
     /// The address in generated code at which it stops.
@@ -101,6 +104,13 @@ impl Thread {
         }
     }
 
+    /// Sets the breakpoint again that the thread has passed before this stop.
+    pub(super) fn restore_breakpoint(&mut self) {
+        if let Some(address) = self.preemption.passed.take() {
+            self.space.code.borrow_mut().insert_near(&self.space.tracee, address, Owner::Program, 0);
+        }
+    }
+
     /// Perhaps stalls before a system call.
     pub(super) async fn before_call(&self, number: i64) {
         self.visit_call(Place::Call { tid: self.kernel.tid, number }).await;
@@ -133,6 +143,8 @@ impl Thread {
         self.machine.handle.longest_stall.update(|longest| longest.max(time));
         self.preemption.was_stalled.set(true);
         self.trace_stall(time, place);
+        self.space.naps.need_spares();
+        self.space.code.borrow_mut().insert_at_loops(&self.space.tracee);
         self.preempt(time).await;
     }
 
@@ -146,7 +158,7 @@ impl Thread {
         self.record_stop(&self.registers);
         let (space, address) = (self.space.clone(), self.registers.pc);
         let Some(owner) = space.code.borrow_mut().remove(&space.tracee, address) else { return Ok(()) };
-        if self.before_lock().await? {
+        if self.pass_loop().await? || self.before_lock().await? {
             return Ok(());
         }
         let must_last =
@@ -165,24 +177,28 @@ impl Thread {
         }
         // Some breakpoints stay, for later rounds of a loop and for other threads.
         if owner == Owner::Program && dice.below(4) < if (1..16).contains(&index) { 3 } else { 1 } {
-            if self.registers.pc == address {
-                self.step()?;
+            if self.registers.pc == address && self.saves_stops() {
+                self.preemption.passed = Some(address);
+            } else {
+                if self.registers.pc == address {
+                    self.step()?;
+                }
+                space.code.borrow_mut().insert_near(&space.tracee, address, owner, 0);
             }
-            space.code.borrow_mut().insert_near(&space.tracee, address, owner, 0);
         }
         if space.code.borrow().has_generated() {
             self.aim_at_generated_code();
-        } else if owner == Owner::Program && dice.below(32) == 0 {
+        } else if owner == Owner::Program && dice.below(32) == 0 && !self.saves_stops() {
             self.preemption.steps = dice.power(1, 6) as usize;
         }
         Ok(())
     }
 
-    /// Returns whether to avoid ptrace stops: a thread that runs alone then drops its breakpoints and is not
-    /// single-stepped. In a long run of servers, those stops would cost as much as all system calls, and few
+    /// Returns whether to avoid ptrace stops: a thread that runs alone then drops its breakpoints, and none is
+    /// single-stepped in compiled code. In a long run, those stops would cost as much as all system calls, and few
     /// lead to a stall.
     fn saves_stops(&self) -> bool {
-        self.is_server() && with_world(|world| world.executables.reached_breakpoints > DENSE_BREAKPOINTS)
+        with_world(|world| world.executables.reached_breakpoints > DENSE_BREAKPOINTS)
     }
 
     /// Returns the factor by which this thread sets fewer breakpoints, and stalls more often at each. Generated code
@@ -233,7 +249,8 @@ impl Thread {
         self.preemption.walked < FIRST_STEPS + self.preemption.calls / 2 && self.has_rival()
     }
 
-    fn has_rival(&self) -> bool {
+    /// Returns whether another thread is ready, or stalls.
+    pub(super) fn has_rival(&self) -> bool {
         // A thread that has just been woken still counts as waiting.
         CONTEXT.with(|context| context.executor.borrow().ready() > 0 || !context.woken.borrow().is_empty())
             || self.machine.kernel.runs_other_than(&self.kernel)

@@ -129,6 +129,8 @@ pub(crate) struct Stalls {
     long: Credit,
     /// The time at which the last short stall ends.
     last_end: Cell<u64>,
+    /// The same for stalls of any length.
+    all_end: Cell<u64>,
     pub(super) rare_wake: RareWake,
 }
 
@@ -179,7 +181,7 @@ impl Stalls {
             // Half of the busy machines have the full speed.
             let draw = |bits: u64| if is_busy { (bits % 10).saturating_sub(4) } else { 0 };
             let slowdown = 1 << world.chance.decide(policy, DecisionKind::Below, 0, draw).min(5);
-            let (streams, short, long, last_end) = Default::default();
+            let (streams, short, long, last_end, all_end) = Default::default();
             Some(Stalls {
                 name,
                 policy,
@@ -189,6 +191,7 @@ impl Stalls {
                 short,
                 long,
                 last_end,
+                all_end,
                 rare_wake: RareWake::default(),
             })
         })
@@ -196,6 +199,11 @@ impl Stalls {
 
     pub(super) fn policy(&self) -> Policy {
         Policy::new(with_world(|world| world.chance.ahead(self.policy)))
+    }
+
+    /// Returns whether a stall lasts beyond this time.
+    pub(super) fn last_beyond(&self, now: u64) -> bool {
+        self.all_end.get() > now
     }
 
     /// Decides whether the thread that has arrived at a place stalls.
@@ -224,6 +232,7 @@ impl Stalls {
             } else {
                 self.long.spent.update(|spent| spent.saturating_add(nanos));
             }
+            self.all_end.update(|end| end.max(now.saturating_add(nanos)));
             world.stalls.total = world.stalls.total.saturating_add(nanos);
             Visit { index, stall: (nanos > 0).then(|| Duration::from_nanos(nanos)), dice }
         })

@@ -83,7 +83,8 @@ impl Thread {
             address: self.next_address(self.registers),
             has_other_side: false,
         });
-        if stalls.get() < WATCHED_STALLS && self.parallel_stalls().is_some() {
+        let can_describe = self.machine.handle.program.locate.is_some();
+        if can_describe && stalls.get() < WATCHED_STALLS && self.parallel_stalls().is_some() {
             stalls.update(|count| count + 1);
             self.space.code.borrow_mut().insert_tracepoints(
                 &self.space.tracee,

@@ -39,15 +39,15 @@ impl Tracee {
         unsafe { self.request(libc::PTRACE_POKETEXT as u64, address & !7, u64::from_le_bytes(word)) }
     }
 
-    /// Writes `patch` to each of `addresses`, which must be strictly ascending, using one write per
-    /// page if possible. Returns the old bytes, with `None` for each unmapped address.
-    pub(in super::super) fn patch_all(&self, addresses: &[u64], patch: Patch) -> Vec<Option<Patch>> {
-        let memory = (addresses.len() >= MIN_BATCH).then(|| self.open_memory()).flatten();
-        let mut old = Vec::with_capacity(addresses.len());
-        for page in addresses.chunk_by(|one, next| one / page_size() == next / page_size()) {
-            match memory.as_ref().and_then(|memory| self.patch_page(memory, page, patch)) {
+    /// Writes patches to their addresses, which must be strictly ascending, using one write per page if possible.
+    /// Returns the old bytes, with `None` for each unmapped address.
+    pub(in super::super) fn patch_all(&self, patches: &[(u64, Patch)]) -> Vec<Option<Patch>> {
+        let memory = (patches.len() >= MIN_BATCH).then(|| self.open_memory()).flatten();
+        let mut old = Vec::with_capacity(patches.len());
+        for page in patches.chunk_by(|(one, _), (next, _)| one / page_size() == next / page_size()) {
+            match memory.as_ref().and_then(|memory| self.patch_page(memory, page)) {
                 Some(bytes) => old.extend(bytes.into_iter().map(Some)),
-                None => old.extend(page.iter().map(|address| self.patch(*address, patch).ok())),
+                None => old.extend(page.iter().map(|(address, patch)| self.patch(*address, *patch).ok())),
             }
         }
         old
@@ -61,21 +61,18 @@ impl Tracee {
     }
 
     /// Patches addresses within one page, which Linux writes either completely or not at all.
-    fn patch_page(&self, memory: &File, addresses: &[u64], patch: Patch) -> Option<Vec<Patch>> {
-        let start = *addresses.first()?;
-        let mut old = vec![0; (addresses.last()? - start) as usize + patch.len()];
-        memory.read_exact_at(&mut old, start).ok()?;
-        let index = |address: u64| (address - start) as usize;
-        let mut new = old.clone();
-        addresses.iter().for_each(|&address| new[index(address)..][..patch.len()].copy_from_slice(&patch));
-        memory.write_all_at(&new, start).ok()?;
+    fn patch_page(&self, memory: &File, patches: &[(u64, Patch)]) -> Option<Vec<Patch>> {
+        let (start, _) = *patches.first()?;
+        let mut code = vec![0; (patches.last()?.0 - start) as usize + size_of::<Patch>()];
+        memory.read_exact_at(&mut code, start).ok()?;
+        // The probes only change once the page has.
+        let mut probes = self.probes.borrow().clone();
+        let replace =
+            |&(address, patch)| probes.replace(address, &mut code[(address - start) as usize..], patch);
+        let old = Vec::from_iter(patches.iter().map(replace));
+        memory.write_all_at(&code, start).ok()?;
         self.trap_pages.borrow_mut().note_patch(start);
-        let mut probes = self.probes.borrow_mut();
-        Some(
-            addresses
-                .iter()
-                .map(|&address| probes.replace(address, &mut old[index(address)..], patch))
-                .collect(),
-        )
+        self.probes.replace(probes);
+        Some(old)
     }
 }
