@@ -23,9 +23,9 @@ pub enum Level {
     ReadYourWrites,
     /// A read returns what its client read before, or something later
     MonotonicReads,
-    /// All clients see the writes of a client in their order
+    /// A replica with a write has the earlier writes of its client; prefer causal
     MonotonicWrites,
-    /// All clients see what a client read before what it wrote afterwards
+    /// A replica with a write has what its client read before; prefer causal
     WritesFollowReads,
     /// The four levels above together, with one order of all writes
     Causal,
