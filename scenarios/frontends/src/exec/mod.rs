@@ -232,6 +232,7 @@ impl Exec {
             keep: None,
             goroutines: None,
             stale: Vec::new(),
+            omits_places: false,
             steps: self.steps(),
         })?;
         if self.faults && commands.iter().any(|command| command.builder.is_some()) {

@@ -69,6 +69,9 @@ pub(crate) struct Command {
     /// The programs that it must not start, because their sources have changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) stale: Vec<StaleProgram>,
+    /// See [`RunRequest::omits_places`].
+    #[serde(skip)]
+    pub(super) omits_places: bool,
     /// The commands around the program, if it has any or is swept.
     pub(super) steps: Option<Steps>,
 }
@@ -100,7 +103,8 @@ impl Command {
     pub(crate) fn story(&self, name: &'static str, request: &RunRequest) -> Story {
         secrets::add_public(&format!("{name} {} {}", self.program.display(), self.arguments.join(" ")));
         self.environment.iter().filter(|it| it.is_given).for_each(|it| secrets::add(&it.name, &it.value));
-        let (command, shows_output, seed) = (self.clone(), request.shows_logs, request.seed);
+        let command = Command { omits_places: request.omits_places, ..self.clone() };
+        let (shows_output, seed) = (request.shows_logs, request.seed);
         let steps = if self.steps.is_some() { MAX_STEPS } else { 1 };
         let story =
             Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
@@ -153,8 +157,10 @@ impl Command {
             .processors(self.processors)
             .memory(self.memory)
             .strict(self.is_strict)
-            .max_stall(self.max_stall)
-            .locate_with(stack::locate);
+            .max_stall(self.max_stall);
+        if !self.omits_places {
+            program = program.locate_with(stack::locate);
+        }
         if let Some(steps) = &self.steps {
             // A fault could tear a cache of bytecode, which is no data of the program.
             program = program.env("PYTHONDONTWRITEBYTECODE", "1");
@@ -173,6 +179,10 @@ impl Command {
         stale::forbid(&stage, self.stale.clone());
         if let Some(file) = &self.goroutines {
             goroutines::watch(&stage, self.test.clone(), file.clone());
+        }
+        // Go's idle threads then wake almost as late as after a short stall, which the user must have allowed.
+        if self.max_stall >= LONG {
+            stage.world().end_startup();
         }
         let host = Host::new(&self, &stage, shows_output, seed);
         // The evidence has the failure that ends the steps early.

@@ -48,6 +48,7 @@ const TOP_FRAMES: usize = 3;
 const PLUMBING: [&str; 9] =
     ["abort", "raise", "gsignal", "kill", "pthread_kill", "start_thread", "thread_start", "clone", "clone3"];
 
+#[derive(Clone)]
 pub(crate) struct Frame {
     pub(crate) function: String,
     /// `PATH:LINE`.

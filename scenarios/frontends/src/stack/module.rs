@@ -1,5 +1,6 @@
 //! What an ELF file says about its code: functions, source lines, and how to find a caller.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::ops::Range;
@@ -33,6 +34,8 @@ pub(super) struct Module {
     eh_frame: Table<EhFrame<Bytes>>,
     /// Go has only this one.
     debug_frame: Table<DebugFrame<Bytes>>,
+    /// The functions at the addresses that were looked up. The stacks of one run mostly have the same calls.
+    known: RefCell<BTreeMap<u64, Vec<Frame>>>,
 }
 
 struct Segment {
@@ -137,6 +140,7 @@ impl Module {
             lines: Context::from_dwarf(dwarf).ok(),
             eh_frame: Table::new(eh_frame, bases.clone()),
             debug_frame: Table::new(debug_frame, bases),
+            known: RefCell::default(),
         })
     }
 
@@ -152,6 +156,10 @@ impl Module {
 
     /// Returns the functions at an address, the innermost inlined one first.
     pub(super) fn frames(&self, address: u64) -> Vec<Frame> {
+        self.known.borrow_mut().entry(address).or_insert_with(|| self.look_up(address)).clone()
+    }
+
+    fn look_up(&self, address: u64) -> Vec<Frame> {
         let function =
             self.functions.range(..=address).next_back().filter(|(start, it)| address - *start < it.length);
         let symbol =

@@ -25,6 +25,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("flaky::a_free_port_can_be_bound_again", a_free_port_can_be_bound_again),
     ("flaky::naps_are_no_rest", naps_are_no_rest),
     ("flaky::a_trace_changes_no_run", a_trace_changes_no_run),
+    ("flaky::a_known_spin_loop_repeats_and_holds_up_no_work", a_known_spin_loop_repeats_and_holds_up_no_work),
+    ("flaky::a_replay_looks_up_places_only_on_request", a_replay_looks_up_places_only_on_request),
     ("flaky::a_story_is_reduced_to_its_preemptions", a_story_is_reduced_to_its_preemptions),
     ("flaky::each_test_has_its_rate_and_finding", each_test_has_its_rate_and_finding),
     ("flaky::input_arrives_and_files_are_kept", input_arrives_and_files_are_kept),
@@ -106,6 +108,30 @@ fn a_trace_changes_no_run() {
         };
         assert_eq!(run("--trace findings/t.jsonl "), run(""));
     }
+}
+
+fn a_known_spin_loop_repeats_and_holds_up_no_work() {
+    let Some(folder) = compiled(include_str!("spin.c")) else { return };
+    fs::create_dir(folder.path().join("findings")).unwrap();
+    for seed in 1..=3 {
+        let run = |option| {
+            let command = format!("exec --seed {seed} --max-stall 10ms {option}-- ./a.out");
+            call(folder.path(), &command).code(0).stderr("digest").err
+        };
+        assert_eq!(run("--trace findings/t.jsonl "), run(""));
+    }
+}
+
+fn a_replay_looks_up_places_only_on_request() {
+    let Some(folder) = compiled(RACES) else { return };
+    let folder = folder.path();
+    let found = call(folder, "exec --from 1 --seeds 50 --shrink-time 0 -- ./a.out plain").code(1);
+    let finding = found.out.lines().find_map(|line| line.strip_prefix("next: rough replay ")).unwrap();
+    call(folder, &format!("replay {finding}")).code(1).stdout("was reproduced");
+    let plain = fs::read_to_string(folder.join(finding.replace(".json", ".trace.jsonl"))).unwrap();
+    assert!(plain.contains("is preempted for") && !plain.contains("flaky.c:"));
+    call(folder, &format!("replay {finding} --trace findings/t.jsonl")).code(1).stdout("was reproduced");
+    assert!(fs::read_to_string(folder.join("findings/t.jsonl")).unwrap().contains("flaky.c:14"));
 }
 
 fn a_story_is_reduced_to_its_preemptions() {

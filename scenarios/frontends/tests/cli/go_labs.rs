@@ -16,6 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("go_labs::a_server_is_never_stale", a_server_is_never_stale),
     ("go_labs::a_failure_has_the_goroutines_of_all_processes", a_failure_has_the_goroutines_of_all_processes),
     ("go_labs::a_passing_test_runs_once_and_verbosely", a_passing_test_runs_once_and_verbosely),
+    ("go_labs::idle_threads_wake_less_often", idle_threads_wake_less_often),
 ];
 
 const SERVER: &str = r#"package main
@@ -112,4 +113,33 @@ fn a_passing_test_runs_once_and_verbosely() {
         .map(|flags| exec(folder.path(), "--seed 1", flags).code(0).stdout("--- PASS: TestAlone").err);
     assert_eq!(plain, verbose);
     assert!(!plain.contains("again"), "{plain}");
+}
+
+fn idle_threads_wake_less_often() {
+    const TIMERS: &str = "package main
+import \"time\"
+func main() {
+    for i := 0; i < 8; i++ {
+        go func(period time.Duration) { for { time.Sleep(period) } }(time.Duration(7000 + 531 * i) * time.Microsecond)
+    }
+    time.Sleep(time.Second)
+}";
+    let Some(folder) = module() else { return };
+    let folder = folder.path();
+    fs::write(folder.join("timers.go"), TIMERS).unwrap();
+    finish(Command::new("go").args(["build", "timers.go"]).current_dir(folder)).code(0);
+    let calls = |options: &str| {
+        let count = |seed| {
+            call(folder, &format!("exec --seed {seed} {options}--trace findings/t.jsonl -- ./timers"))
+                .code(0);
+            fs::read_to_string(folder.join("findings/t.jsonl"))
+                .unwrap()
+                .matches(r#""event":"syscall""#)
+                .count()
+        };
+        (1..=4).map(count).min().unwrap()
+    };
+    fs::create_dir(folder.join("findings")).unwrap();
+    let (late, exact) = (calls("--max-stall 16ms "), calls("--max-stall 1ms "));
+    assert!(2 * late < exact, "{late} of {exact}");
 }

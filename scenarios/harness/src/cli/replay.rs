@@ -185,7 +185,10 @@ impl ReplayCommand {
         let is_shrunk = finding.is_some_and(|finding| finding.summary.is_some());
         let prints_excerpt = is_shrunk || (story_kind == StoryKind::StoryFile && !self.json);
         if !(self.logs || self.html.is_some() || self.pcap.is_some() || prints_excerpt) {
-            return run_with_plain_trace(request, limits);
+            return run_with_plain_trace(
+                RunRequest { omits_places: self.trace.is_none(), ..request },
+                limits,
+            );
         }
         // Take the value that the report follows from the finding, which saves a second traced run.
         request.follows = finding.and_then(|finding| finding.expected.as_ref()?.disputed_value.clone());

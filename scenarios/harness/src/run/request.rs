@@ -50,6 +50,10 @@ pub struct RunRequest {
     /// Whether the trace has the bytes of all packets.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub traces_packets: bool,
+    /// Whether the trace leaves out where in its source a thread of an executable is preempted. Looking that up takes
+    /// longer than the run itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_places: bool,
     /// A value to search for in messages and files. The trace shows where it occurs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
