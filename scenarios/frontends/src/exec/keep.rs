@@ -1,10 +1,11 @@
 //! The files that a program has written and that outlive its world.
 
+use std::ffi::OsStr;
 use std::path::{Component, Path, PathBuf};
-use std::{env, io};
+use std::{env, fs, io};
 
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::{secrets, write_below};
+use stormglass_harness::internal::{secrets, write_below, write_private};
 use stormglass_sim::{NodeId, World, guard};
 
 use super::named_paths::relative;
@@ -12,6 +13,8 @@ use super::named_paths::relative;
 /// The most files, and the most bytes of each, that are kept because a failed program names them.
 const MAX_NAMED: usize = 16;
 const MAX_NAMED_SIZE: usize = 32 << 20;
+/// The most seeds whose named files are kept, so that a night of failures does not fill the disk.
+const MAX_SEEDS: usize = 20;
 /// With more named files than this, only their folder is shown.
 const MAX_LISTED: usize = 3;
 
@@ -33,10 +36,14 @@ fn write_within(top: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
 }
 
 /// Returns the content of a file without the user's secrets, or the reason why it is not kept.
-fn without_secrets(file: &Path, content: Vec<u8>) -> io::Result<Vec<u8>> {
+fn without_secrets(file: &Path, cwd: &Path, content: Vec<u8>) -> io::Result<Vec<u8>> {
     let refuse = |why: &str| Err(io::Error::other(format!("{why}; --keep saves it as it is")));
-    if secrets::is_secret_file(&file.file_name().unwrap_or_default().to_string_lossy()) {
+    let mut names = file.strip_prefix(cwd).unwrap_or(file).iter().map(OsStr::to_string_lossy);
+    if names.any(|name| name.starts_with('.') || secrets::is_secret_file(&name)) {
         return refuse("its name suggests a secret");
+    }
+    if file.exists() {
+        return refuse("it is a changed copy of your file, which may be private");
     }
     if content.len() > MAX_NAMED_SIZE {
         return refuse("it is large");
@@ -59,6 +66,15 @@ impl KeptOutputs {
         target
     }
 
+    /// Fails if too many other seeds have their files in the folder. The first seed, as that of `--seed`, always has room.
+    fn ensure_room(&self, seed: u64) -> io::Result<()> {
+        let is_full = fs::read_dir(&self.folder).is_ok_and(|seeds| seeds.count() >= MAX_SEEDS);
+        if is_full && seed != self.first_seed && !self.folder.join(seed.to_string()).exists() {
+            return Err(io::Error::other(format!("{MAX_SEEDS} seeds have saved files; --seed saves it")));
+        }
+        Ok(())
+    }
+
     /// Saves files that a failed program has named, and returns lines that say where, each after a line break. The user
     /// has not asked for them, so secrets are left out, and an error does not change the verdict.
     pub(super) fn copy_named(
@@ -76,8 +92,14 @@ impl KeptOutputs {
             let is_kept = self.paths.iter().any(|path| file.starts_with(cwd.join(path)));
             let content = world.disk(node, |disk| disk.content(file));
             let write = || {
-                let content = if is_kept { content? } else { without_secrets(file, content?)? };
-                write_within(&self.folder, &target, &content)
+                if is_kept {
+                    return write_within(&self.folder, &target, &content?);
+                }
+                self.ensure_room(seed)?;
+                let content = without_secrets(file, cwd, content?)?;
+                // The first write refuses links on the way. The second hides the content from other users.
+                write_within(&self.folder, &target, &[])?;
+                write_private(&target, &content)
             };
             match guard::suspend(write) {
                 Ok(()) => saved.push(format!("\nsaved: {}", relative(&target, &here).display())),
