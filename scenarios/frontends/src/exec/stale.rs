@@ -12,10 +12,17 @@ use std::{env, fs};
 use serde::{Deserialize, Serialize};
 use stormglass_harness::internal::{Failure, RunResult, shell_word};
 use stormglass_harness::{Stage, Verdict, Violation};
+use stormglass_sim::guard;
 
 use super::go_test::is_go_program;
 
 const CLAIM: &str = "the programs that the test starts are up to date";
+
+/// The folders that are not searched. Go builds nothing in `testdata`, so a program there is meant to stay as it is.
+const SKIPPED: [&str; 2] = [".git", "testdata"];
+
+/// Go's runtime alone has more bytes than this, so smaller files need not be opened.
+const MIN_PROGRAM_SIZE: u64 = 256 << 10;
 
 /// What Go records in place of the package of a program that was built from a list of files.
 const FROM_FILES: &str = "command-line-arguments";
@@ -47,11 +54,12 @@ impl ModuleFiles {
     fn search(&mut self, folder: &Path, hidden: &Path) {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             let (path, Ok(kind)) = (entry.path(), entry.file_type()) else { continue };
-            if kind.is_dir() && path != hidden && !entry.file_name().as_encoded_bytes().starts_with(b".") {
+            let is_large = || entry.metadata().is_ok_and(|found| found.len() >= MIN_PROGRAM_SIZE);
+            if kind.is_dir() && path != hidden && !SKIPPED.iter().any(|name| entry.file_name() == *name) {
                 self.search(&path, hidden);
             } else if kind.is_file() && path.extension() == Some(OsStr::new("go")) {
                 self.sources.push(path);
-            } else if kind.is_file() && path.extension().is_none() && is_go_program(&path) {
+            } else if kind.is_file() && is_large() && is_go_program(&path) {
                 self.programs.push(path);
             }
         }
@@ -118,21 +126,30 @@ fn shown(path: &Path) -> String {
     super::named_paths::relative(path, &env::current_dir().unwrap_or_default()).display().to_string()
 }
 
-/// Makes a run broken if it starts one of these programs.
-pub(super) fn forbid(stage: &Stage, programs: Vec<StaleProgram>) {
+impl StaleProgram {
+    /// Returns whether this is the program that a test in `folder` has started by the path `typed`.
+    fn is_started_by(&self, typed: &str, folder: &Path) -> bool {
+        match folder.join(typed).canonicalize() {
+            Ok(started) => self.path.canonicalize().is_ok_and(|own| own == started),
+            // The path begins at another working directory, which is no longer known.
+            Err(_) => self.path.ends_with(typed.trim_start_matches("./").trim_start_matches("../")),
+        }
+    }
+}
+
+/// Makes a run in `folder` broken if it starts one of these programs.
+pub(super) fn forbid(stage: &Stage, folder: PathBuf, programs: Vec<StaleProgram>) {
     let of_end = stage.clone();
     stage.context().evidence.add_final_check(move || {
         let executed = of_end.context().evidence.executed();
         let has_run = |stale: &&StaleProgram| {
-            // A relative path begins at a working directory that is no longer known.
-            executed
-                .iter()
-                .any(|it| stale.path.ends_with(it.program.trim_start_matches("./").trim_start_matches("../")))
+            guard::suspend(|| executed.iter().any(|it| stale.is_started_by(&it.program, &folder)))
         };
         let describe = |it: &StaleProgram| {
             let [path, source] = [&it.path, &it.source].map(|path| shown(path));
             format!(
-                "the test starts {path}, which is older than {source}; build it again with `{}`",
+                "the test starts {path}, which is older than {source}; build it again with `{}`, or move it into \
+                 a folder called testdata if it is meant to be old",
                 it.rebuild
             )
         };

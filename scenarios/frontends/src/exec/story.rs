@@ -176,7 +176,7 @@ impl Command {
     }
 
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
-        stale::forbid(&stage, self.stale.clone());
+        stale::forbid(&stage, self.folder.clone(), self.stale.clone());
         if let Some(file) = &self.goroutines {
             goroutines::watch(&stage, self.test.clone(), file.clone());
         }

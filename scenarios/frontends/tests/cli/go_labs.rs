@@ -33,9 +33,9 @@ func main() {
 const STORE: &str = "package store\nconst Lifetime = 1\n";
 
 const STORE_TEST: &str = r#"package store
-import ("os/exec"; "testing"; "time")
+import ("os"; "os/exec"; "testing"; "time")
 func withServer(t *testing.T, check func()) {
-    server := exec.Command("../main/server")
+    here, _ := os.Getwd(); server := exec.Command(here + "/../main/server")
     if err := server.Start(); err != nil { t.Fatal(err) }
     defer server.Wait()
     defer server.Process.Kill()
@@ -44,6 +44,7 @@ func withServer(t *testing.T, check func()) {
 }
 func TestFails(t *testing.T) { withServer(t, func() { t.Fatal("no agreement") }) }
 func TestPasses(t *testing.T) { withServer(t, func() {}) }
+func TestOld(t *testing.T) { if err := exec.Command("testdata/old").Start(); err != nil { t.Fatal(err) } }
 func TestAlone(t *testing.T) { for i := 0; i < 30; i++ { t.Log("fine") } }
 "#;
 
@@ -90,6 +91,10 @@ fn a_server_is_never_stale() {
         exec(module, options, "-run Passes").code(64).stderr("older than store.go").stderr(BUILD);
     }
     exec(module, CAMPAIGN, "-run Alone").code(0);
+    let old = module.join("store/testdata/old");
+    fs::create_dir(old.parent().unwrap()).unwrap();
+    fs::hard_link(module.join("main/server"), old).unwrap();
+    exec(module, CAMPAIGN, "-run Old").code(0);
     build(module);
     exec(module, CAMPAIGN, "-run Passes").code(0);
 }
