@@ -370,12 +370,19 @@ impl Driver {
                     break;
                 }
                 let waited = world.now() - began;
-                sleep(if is_answered { RETRY } else { retry_pause(waited, self.plan.deadline) }).await;
-                // Later the pauses are long anyway, and a turn could come after the deadline.
-                if waited < READ_RETRY_TIME.min(self.plan.deadline / 4) {
-                    self.await_turn().await;
+                let pause = if is_answered { RETRY } else { retry_pause(waited, self.plan.deadline) };
+                // An adapter only gives up on a recent failure, since its server may recover during a long pause.
+                if pause > RETRY && self.gives_up_reads(damage, is_answered, waited) {
+                    return;
                 }
-                if self.gives_up_reads(damage, is_answered, world.now() - began) {
+                sleep(pause).await;
+                // Later the pauses are long anyway, and a turn could come after the deadline.
+                let has_rested =
+                    waited < READ_RETRY_TIME.min(self.plan.deadline / 4) && self.await_turn().await;
+                if pause <= RETRY
+                    && !has_rested
+                    && self.gives_up_reads(damage, is_answered, world.now() - began)
+                {
                     return;
                 }
             }
