@@ -37,7 +37,7 @@ pub(crate) struct ShrinkCommand {
     /// Maximum number of runs [default: 5000]
     #[arg(long, value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..))]
     budget: Option<u64>,
-    /// Stop after this much real time [default for a story file without --budget: 1m of CPU time per job]
+    /// Start no further run after this much real time [default for a story file without --budget: 1m of CPU time per job]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     time: Option<Duration>,
     /// The id of the failure to keep, if the run has several [default: those of its first violation]

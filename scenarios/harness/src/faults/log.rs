@@ -1,4 +1,4 @@
-//! The log of the faults that took effect, which reports, verification runs, `confirm` and `shrink` read.
+//! The log of the faults that took effect, which reports, similar runs, `confirm` and `shrink` read.
 
 use std::collections::BTreeMap;
 use std::fmt;
