@@ -17,7 +17,7 @@ pub(crate) const TESTS: &[Test] = &[
         an_adapter_finds_a_missing_sync_and_its_operations_shrink,
     ),
     ("phases::abandoned_calls_are_removed_at_once", abandoned_calls_are_removed_at_once),
-    ("phases::stuck_replicas_are_compared_rarely", stuck_replicas_are_compared_rarely),
+    ("phases::a_recovery_may_need_many_requests", a_recovery_may_need_many_requests),
     (
         "phases::an_adapter_that_hangs_or_ends_is_started_again",
         an_adapter_that_hangs_or_ends_is_started_again,
@@ -191,11 +191,16 @@ fn abandoned_calls_are_removed_at_once() {
     assert!(has_abandoned("before") && !has_abandoned("after"), "{report}");
 }
 
-fn stuck_replicas_are_compared_rarely() {
-    let toml = format!("{NODE}count = 2\nstate = ['sh', '-c', 'echo looks >&2; echo {{name}}']\n");
-    let Some(ran) = run(&(toml + &sequence("pauses").replace("'db'", "'db1'")), "") else { return };
-    let ran = ran.code(2).stdout("the replicas' answers after 120 s");
-    assert!((5..12).contains(&ran.err.matches("db1: looks").count()), "{}", ran.err);
+/// Clients take turns while they wait for a write, but not until the end of that wait.
+fn a_recovery_may_need_many_requests() {
+    let script = r#"n=0; while read -r line; do case $line in
+        *add*) n=$((n + 1)); if [ $n -gt 5 ] && [ $n -lt 200 ] && [ -e struck ]; then echo '{"fail":"busy"}'; else
+            value=${line##*:}; printf ,%s "${value%\}}" >>set; echo {}; fi;;
+        *) all=$(tr -cd 0-9, <set | tr -s ,); all=${all%,}; echo "{\"output\":[${all#,}]}";;
+    esac done"#;
+    let toml = adapter("").replace("[[client]]", "commands.strike = ['touch', 'struck']\n[[client]]");
+    let faults = "[faults]\nsequence = [{ at = '1s', kind = 'commands', nodes = ['db'] }]";
+    run(&(toml + faults), script).map(|ran| ran.code(0));
 }
 
 fn an_adapter_that_hangs_or_ends_is_started_again() {

@@ -29,7 +29,6 @@ impl Phases {
     pub(super) async fn outlast_actions(&self, participants: &Participants) {
         if self.stage.context().conditions.are_drawn() && !self.faults.actions().all.is_empty() {
             self.finish_actions(participants).await;
-            participants.driver.iter().for_each(|driver| driver.slow_down());
             sleep(AFTER_ACTIONS).await;
         }
     }

@@ -10,17 +10,14 @@ use super::{Participants, Phases, RETRY, Server};
 use crate::outcome::{Failure, Health, Remark, Verdict, Violation, ViolationKind, excerpt};
 use crate::support::{printable, span};
 
-/// The longest pause between two comparisons while some replica's state changes, and while none does. States that keep
-/// changing may be equal only now and then, whereas each look at those that are stuck costs a command for nothing.
+/// The longest pause between two comparisons.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
-const MAX_PAUSE_IF_STUCK: Duration = Duration::from_secs(60);
 
 /// A witness quotes `SHOWN` characters of each state, starting `CONTEXT` characters before the first difference.
 const CONTEXT: usize = 40;
 const SHOWN: usize = 160;
 
 /// What a server has said about its state.
-#[derive(PartialEq)]
 struct ReplicaState {
     server: String,
     state: Result<String, String>,
@@ -84,7 +81,6 @@ impl Phases {
     async fn await_agreement(&self, group: &[Rc<dyn Server>]) -> Option<Failure> {
         let name = group[0].group();
         let (mut since, mut pause) = (self.world.now(), RETRY);
-        let mut previous = Vec::new();
         let ask = async |server: &Rc<dyn Server>| ReplicaState {
             server: self.world.name(server.id()),
             state: server.state().await,
@@ -120,10 +116,8 @@ impl Phases {
                 };
                 return Some(Failure::new(verdict, Violation::new(check, claim, witness)));
             }
-            pause = pause.min(if answers == previous { MAX_PAUSE_IF_STUCK } else { MAX_PAUSE });
-            sleep(pause.min((since + self.plan.deadline).saturating_sub(self.world.now()))).await;
-            pause *= 2;
-            previous = answers;
+            sleep(pause).await;
+            pause = MAX_PAUSE.min(2 * pause);
         }
     }
 

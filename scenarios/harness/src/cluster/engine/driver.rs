@@ -43,9 +43,6 @@ const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// A client with a longer mean pause is woken when the ordinary operations end.
 const SLOW_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long clients keep their ordinary pace after the storm or its last action, before they take turns.
-const FULL_PACE: Duration = Duration::from_secs(1);
-
 /// The timeout of a probe that is not expected to work.
 const BRIEF_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -171,8 +168,7 @@ pub struct Driver {
     is_paused: Cell<bool>,
     /// Senders that are dropped to wake the slow clients.
     sleepers: RefCell<BTreeMap<usize, oneshot::Sender<()>>>,
-    /// The turns of the last ordinary operations, and those of final reads while none is answered.
-    turns: Turns,
+    pub(super) turns: Turns,
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
     answers: Option<Rc<RefCell<ReplyTally>>>,
@@ -359,9 +355,6 @@ impl Driver {
             let began = world.now();
             loop {
                 let is_answered = adapter.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await.is_answer();
-                if is_answered {
-                    self.turns.end();
-                }
                 if is_answered && let Some(next) = adapter.continuation(&read) {
                     read = next;
                     continue;
@@ -376,13 +369,7 @@ impl Driver {
                     return;
                 }
                 sleep(pause).await;
-                // Later the pauses are long anyway, and a turn could come after the deadline.
-                let has_rested =
-                    waited < READ_RETRY_TIME.min(self.plan.deadline / 4) && self.await_turn().await;
-                if pause <= RETRY
-                    && !has_rested
-                    && self.gives_up_reads(damage, is_answered, world.now() - began)
-                {
+                if pause <= RETRY && self.gives_up_reads(damage, is_answered, world.now() - began) {
                     return;
                 }
             }
@@ -423,15 +410,6 @@ impl Driver {
         server.is_none_or(|server| self.read_servers.borrow_mut().insert(server))
     }
 
-    /// Lets the clients work at their ordinary pace for a moment, and then take turns. The check `progress` needs
-    /// clients that keep trying.
-    pub(super) fn slow_down(&self) {
-        self.turns.end();
-        if self.plan.progress.is_none() {
-            self.turns.begin_at(self.stage.world().now() + FULL_PACE);
-        }
-    }
-
     /// Ends the ordinary operations.
     pub(super) fn pause(&self) {
         self.is_paused.set(true);
@@ -447,11 +425,6 @@ impl Driver {
     pub(super) fn begin_reads(&self, damage: GroupDamage) {
         self.has_any_read.set(false);
         self.read_servers.take();
-        self.turns.end();
-        // After damage, adapters give up early, and so need all their attempts.
-        if damage == GroupDamage::None {
-            self.turns.begin_at(self.stage.world().now());
-        }
         self.reading.replace(self.names());
         for adapter in self.adapters.borrow().values() {
             _ = adapter.unbounded_send(FinalTask::Read(damage));

@@ -282,7 +282,7 @@ impl Phases {
         front_end.end_storm().await;
         let end_generated = async {
             if let Some(driver) = &participants.driver {
-                self.wait_for_write(participants).await;
+                self.wait_for_write(participants, driver).await;
                 driver.pause();
             }
         };
@@ -340,7 +340,6 @@ impl Phases {
             self.advise_on_faults(participants, front_end).await;
         } else {
             front_end.inject_faults().await;
-            participants.driver.iter().for_each(|driver| driver.slow_down());
         }
         self.blame_unready_servers(participants);
         // The list is empty unless the test declares changes of members.

@@ -1,5 +1,6 @@
 //! The waits between the storm and the final reads or the end of the run, which give the nodes time to recover.
 
+use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use futures::future::join_all;
 use stormglass_sim::activity::Activity;
 use stormglass_sim::time::{sleep, timeout};
 
+use super::driver::Driver;
 use super::{Participants, Phases, Server, participants};
 use crate::recovery::PROBE_TIMEOUT;
 use crate::story::context::evidence::stalls::FirstStall;
@@ -15,6 +17,11 @@ const READY_AGAIN: &str = "the nodes are ready again after the storm";
 
 /// The time in which the servers must show that they are ready, once something else has missed its deadline.
 const READINESS_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// While no write succeeds after the storm, clients take turns from `FULL_PACE` until `TURNS_TIME`. After that they work at
+/// their ordinary pace again, because some servers need many requests to recover.
+const FULL_PACE: Duration = Duration::from_secs(1);
+const TURNS_TIME: Duration = Duration::from_secs(30);
 
 /// The time for which nodes run after the storm, in a test without clients.
 const CALM_WITHOUT_CLIENTS: Duration = Duration::from_secs(10);
@@ -129,7 +136,7 @@ impl Phases {
 
     /// Keeps the adapters working until a write succeeds, if their latest writes have failed. The recovery
     /// time only begins then, and `progress` is checked until then.
-    pub(super) async fn wait_for_write(&self, participants: &Participants) {
+    pub(super) async fn wait_for_write(&self, participants: &Participants, driver: &Driver) {
         let Some(answers) = &self.answers else { return };
         let failed_writes = || answers.borrow().failed_writes;
         if failed_writes() == 0 || self.stage.context().is_rehearsal() || self.may_refuse_writes(participants)
@@ -149,6 +156,14 @@ impl Phases {
                 sleep(POLL).await;
             }
         };
-        _ = timeout(PROBE_TIMEOUT + self.plan.recovery, acknowledged).await;
+        let mut acknowledged = pin!(acknowledged);
+        // The check `progress` needs clients that keep trying.
+        if self.plan.progress.is_none() {
+            driver.turns.begin_at(began + FULL_PACE);
+        }
+        if timeout(TURNS_TIME, &mut acknowledged).await.is_err() {
+            driver.turns.end();
+            _ = timeout(PROBE_TIMEOUT + self.plan.recovery - TURNS_TIME, acknowledged).await;
+        }
     }
 }
