@@ -194,7 +194,7 @@ fn abandoned_calls_are_removed_at_once() {
 /// Clients take turns while they wait for a write, but not until the end of that wait.
 fn a_recovery_may_need_many_requests() {
     let script = r#"n=0; while read -r line; do case $line in
-        *add*) n=$((n + 1)); if [ $n -gt 5 ] && [ $n -lt 200 ] && [ -e struck ]; then echo '{"fail":"busy"}'; else
+        *add*) n=$((n + 1)); if [ $n -gt 5 ] && [ $n -lt 200 ] && [ -e struck ]; then echo '{"type":"fail","error":"busy"}'; else
             value=${line##*:}; printf ,%s "${value%\}}" >>set; echo {}; fi;;
         *) all=$(tr -cd 0-9, <set | tr -s ,); all=${all%,}; echo "{\"output\":[${all#,}]}";;
     esac done"#;
