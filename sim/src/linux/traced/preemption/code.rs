@@ -310,8 +310,9 @@ impl Code {
     }
 
     /// Counts a pass of a loop's end. Returns whether its breakpoint may stay.
-    pub(super) fn spend_pass(&mut self) -> bool {
-        self.passes = self.passes.saturating_sub(1);
+    pub(super) fn count_pass(&mut self, spins: bool) -> bool {
+        // A thread that signals interrupt enters its loop many times during one stall.
+        self.passes = if spins { PASSES } else { self.passes.saturating_sub(1) };
         self.passes > 0
     }
 

@@ -33,7 +33,7 @@ impl Thread {
             return Ok(false);
         }
         let spins = self.pace.last_round.replace(state) == Some(state);
-        if self.trusts_loops() && (spins || self.space.code.borrow_mut().spend_pass()) {
+        if self.trusts_loops() && self.space.code.borrow_mut().count_pass(spins) {
             self.step()?;
             self.space.code.borrow_mut().insert_at_loop(&self.space.tracee, end);
             if spins {
