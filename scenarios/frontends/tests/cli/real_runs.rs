@@ -54,7 +54,8 @@ fn cut() {
     let whole = shrink(seed, 1);
     assert!(whole["before"].as_str().unwrap().contains("two extra clients"), "{whole}");
     assert!(!call(folder.path(), "replay min.json").code(1).out.contains("shrunk to"));
-    assert_eq!(shrink(seed, 2)["faults"], 0);
+    // The second run shows that the failure does not need the watch after the storm.
+    assert_eq!(shrink(seed, 3)["faults"], 0);
 }
 
 fn capture() {
