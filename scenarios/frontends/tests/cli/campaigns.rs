@@ -271,9 +271,15 @@ fn corpus_with_overrides() {
     let edited =
         names(&folder.path().join("findings")).into_iter().find(|name| name != "rough.panics-7.json");
     let edited = edited.expect("it has its own file");
+    // The number of similar runs that measure a finding's rate depends on the host's speed.
+    let without_rate = |text: &str| {
+        let mut finding: Value = serde_json::from_str(text).unwrap();
+        finding.as_object_mut().unwrap().remove("reproduction");
+        finding
+    };
     assert_eq!(
-        read(folder.path(), "findings/rough.panics-7.json"),
-        own,
+        without_rate(&read(folder.path(), "findings/rough.panics-7.json")),
+        without_rate(&own),
         "the finding without overrides is not overwritten"
     );
     let replay = format!("replay findings/{edited}");
