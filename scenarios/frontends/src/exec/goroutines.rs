@@ -49,7 +49,7 @@ struct Watcher {
     /// The test whose failure matters most, if several fail.
     test: Option<String>,
     first: Option<ProcessId>,
-    /// The address of [`FAIL`] in the first process, until it has been called for the right test.
+    /// The address of [`FAIL`] in the test program. It is cleared once `test` has failed, or any test if that is `None`.
     breakpoint: Option<u64>,
     /// The number of the newest address space so far, and of the newest one at the failure.
     newest: u64,
@@ -65,7 +65,8 @@ impl Watcher {
         });
     }
 
-    /// Takes the first snapshot of a failure. That of an earlier failure is replaced only for the test that matters.
+    /// Records the test program's goroutines when a test fails. If another test has failed before, its snapshots stay,
+    /// unless the test that fails now is `self.test`.
     fn note_failure(&mut self, process: &dyn Debuggee) {
         let earlier = self.snapshots.take();
         self.take_snapshot(process);

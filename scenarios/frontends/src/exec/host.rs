@@ -166,8 +166,8 @@ impl Running<'_> {
         kept + &self.named.advice(command).unwrap_or_default()
     }
 
-    /// Appends the failed tests and the hints to the output. If the command's `test` is among the failed
-    /// tests, only that one identifies the failure.
+    /// Appends the names of the failed tests and the hints to the output. A finding is about one test, `Command::test`.
+    /// If that test has failed, the other failed tests are left out of the failure's signature.
     fn describe(&self, end: &mut ProcessEnd) {
         let mut lines = String::new();
         for name in &end.symptoms.tests {

@@ -75,8 +75,11 @@ impl KeptOutputs {
         Ok(())
     }
 
-    /// Saves files that a failed program has named, and returns lines that say where, each after a line break. The user
-    /// has not asked for them, so secrets are left out, and an error does not change the verdict.
+    /// Copies the files that a failed program has named in its output to the host. Returns a report in which each line
+    /// begins with a line break.
+    ///
+    /// The user has not asked for these copies. So files that may hold secrets are skipped, and a failed copy does not
+    /// change the verdict.
     pub(super) fn copy_named(
         &self,
         world: World,

@@ -55,8 +55,10 @@ impl NamedPaths {
         without_colors(&String::from_utf8_lossy(&self.0.borrow()))
     }
 
-    /// Returns the files that the program has written and named, the one that it named last first. A folder stands for
-    /// its files only if the program has created it, or else a mention of `/tmp` would select all of that.
+    /// Returns the files that the program has written and named in its output, the latest mention first.
+    ///
+    /// Naming a folder selects its files only if the program has created that folder. Otherwise a mention of `/tmp`
+    /// would select every temporary file.
     pub(super) fn written(&self, command: &Command, world: World, node: NodeId) -> Vec<PathBuf> {
         let text = self.text();
         let mut seen = BTreeSet::new();
@@ -104,8 +106,8 @@ fn subjects_of(line: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Returns the absolute paths that a word may stand for. A script may have entered a subfolder, from which `../../a`
-/// means the `../a` of its first folder.
+/// Returns the absolute paths that a printed path may mean. A script may have printed it after entering a subfolder of
+/// `folder`, so `../../a` is also tried as `../a`.
 fn meanings(word: &str, folder: &Path) -> Vec<PathBuf> {
     let shorter =
         std::iter::successors(Some(word), |it| it.strip_prefix("../").filter(|it| it.starts_with("../")));

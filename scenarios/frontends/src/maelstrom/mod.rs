@@ -12,7 +12,7 @@
 //! - If the last writes of a run have failed, the clients continue until a write succeeds. If none succeeds within a
 //!   minute, the result is unknown.
 //! - With the faults `crash` or `pause`, an `echo` request may stay unanswered.
-//! - In a campaign, a node that exits or does not answer `init` gives the exit code 1 instead of 255.
+//! - In a campaign, the command exits with 1 instead of 255 if a node exits or does not answer `init`.
 
 mod client;
 mod command;

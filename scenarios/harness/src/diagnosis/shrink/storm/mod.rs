@@ -155,8 +155,8 @@ impl Shrinker<'_> {
         Ok(())
     }
 
-    /// Keeps later candidates from watching the servers for minutes, unless the failure needs that. The watch comes
-    /// after most failures, so it would only cost time in all the candidates that pass.
+    /// Switches off the *watch*, in which some seeds observe the servers for minutes after the storm, if the run still
+    /// fails without it. Otherwise every candidate that passes would pay for those minutes.
     fn remove_watch(&mut self) -> PassResult {
         // Only cluster tests watch, and only they count their operations by kind.
         let is_cluster = !self.outcome.tested.exercised.operations.is_empty();
