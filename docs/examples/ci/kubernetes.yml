@@ -19,7 +19,7 @@ spec:
               image: registry.example/stories:latest
               env:
                 - { name: STORMGLASS_SHARDS, value: "4" }
-                - name: NIGHT              # the same for all shards, another one every night
+                - name: NIGHT              # the same for all parts, another one every night
                   valueFrom: { fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/job-name']" } }
               command: [sh, -c]
               args:

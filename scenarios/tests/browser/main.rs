@@ -211,7 +211,7 @@ fn a_campaign_has_a_page_that_links_to_its_failures() {
     }
     browser.open(&folder.path().join("merged/index.html"));
     let header = browser.evaluate("document.querySelector('header').textContent");
-    assert!(header.as_str().is_some_and(|header| header.contains("shards are missing: 2/2")), "{header}");
+    assert!(header.as_str().is_some_and(|header| header.contains("parts are missing: 2/2")), "{header}");
     // The bug violates a claim, an invariant and linearizability.
     assert_eq!(browser.evaluate("document.querySelectorAll('#failures a').length"), 3);
 }

@@ -133,7 +133,7 @@ fn shared_folder() {
     let other = interrupt(folder.path(), &format!("{line} --shard 2/3"));
     let said = call(folder.path(), "fuzz --resume")
         .code(64)
-        .stderr("2 campaigns, or shards of one, were interrupted");
+        .stderr("2 campaigns, or parts of one, were interrupted");
     let choice = said.err.split([' ', ',', '\n']).find(|word| word.contains("-part-2-of-3")).unwrap();
     call(folder.path(), &format!("fuzz {choice}")).code(0).stdout("continues after").stdout(" 100 runs");
     assert!(!other.exists());

@@ -33,7 +33,7 @@ fn usage() {
         ("run rough/bites --bug bites-oft", "did you mean `bites-often`?"),
         ("fuzz rough/holds --seeds -3", "unexpected argument '-3'"),
         ("fuzz rough/holds --time 3parsec", "'3parsec' is not a duration"),
-        ("fuzz rough/holds --shard 3/2 --from 0", "'3/2' is not a shard"),
+        ("fuzz rough/holds --shard 3/2 --from 0", "'3/2' is not a part"),
         ("fuzz rough/holds --shard 1/2", "--from"),
         ("bugs rough/holds", "has a planted bug"),
         (

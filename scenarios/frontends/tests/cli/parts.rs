@@ -29,7 +29,7 @@ fn merges() {
     assert_eq!(result(folder.path(), "merged.json"), result(folder.path(), "whole.json"));
 
     // While shards are missing or running, the result names them.
-    call(folder.path(), "merge 1.json 3.json --json some.json").code(1).stdout("shards are missing: 2/3");
+    call(folder.path(), "merge 1.json 3.json --json some.json").code(1).stdout("parts are missing: 2/3");
     assert_eq!(result(folder.path(), "some.json")["missing"], json!(["2/3"]));
     call(folder.path(), "merge some.json").code(64).stderr("merge its parts");
     let line = "fuzz rough/lingers --from 5 --seeds 900";
@@ -37,10 +37,10 @@ fn merges() {
     let file = state.strip_prefix(folder.path()).unwrap().display();
     call(folder.path(), &format!("merge {file} --junit r.xml"))
         .code(3)
-        .stdout("shards are missing: 2/2")
-        .stdout("shard 1/2 has not finished: ")
+        .stdout("parts are missing: 2/2")
+        .stdout("part 1/2 has not finished: ")
         .stdout(" of 450 runs");
-    assert!(read(folder.path(), "r.xml").contains("every shard has finished"));
+    assert!(read(folder.path(), "r.xml").contains("every part has finished"));
 }
 
 fn foreign_parts() {
@@ -78,11 +78,11 @@ fn array() {
     let line = "fuzz rough/holds --from 0 --seeds 7";
     slurm(["2", "1", "4"], "", &format!("{line} -v"))
         .code(0)
-        .stdout("SLURM_ARRAY_TASK_ID selects shard 2/4")
+        .stdout("SLURM_ARRAY_TASK_ID selects part 2/4")
         .stdout("2 runs");
     // A Slurm task that is resubmitted alone runs its original shard if `STORMGLASS_SHARDS` gives
     // the number of shards. Otherwise it refuses to run.
-    slurm(["4", "4", "1"], "4", line).code(0).stdout("shard 4/4").stdout("1 passed");
+    slurm(["4", "4", "1"], "4", line).code(0).stdout("part 4/4").stdout("1 passed");
     slurm(["4", "4", "1"], "", line).code(64).stderr("STORMGLASS_SHARDS");
     slurm(["2", "1", "4"], "", &format!("{line} --shard 1/1")).code(0).stdout("7 runs");
     slurm(["2", "1", "4"], "", "fuzz rough/holds --seeds 8").code(64).stderr("needs --from");

@@ -40,7 +40,7 @@ pub(crate) fn shard_of_environment(
         };
         let Some(of) = number(environment, total)? else {
             return Err(format!(
-                "{index} is set, but {total} is not, so the number of shards is unknown; set it, or use --shard I/N (1/1 is \
+                "{index} is set, but {total} is not, so the number of parts is unknown; set it, or use --shard I/N (1/1 is \
                  the whole campaign)"
             ));
         };
@@ -52,7 +52,7 @@ pub(crate) fn shard_of_environment(
     match found.iter().find(|(other, _)| *other != shard) {
         None => Ok(Some((shard, variable))),
         Some((other, contradicting)) => Err(format!(
-            "{variable} says that this is shard {shard} of the campaign, {contradicting} that it is shard {other}; unset one of \
+            "{variable} says that this is part {shard} of the campaign, {contradicting} that it is part {other}; unset one of \
              them, or use --shard I/N"
         )),
     }
@@ -84,7 +84,7 @@ fn slurm(environment: JobEnvironment<'_>) -> Result<Option<(Shard, &'static str)
     let step = read("STEP")?.unwrap_or(1).max(1);
     let (Some(count), Some(first)) = (read("COUNT")?, read("MIN")?) else {
         return Err(format!(
-            "{TASK} is set, but SLURM_ARRAY_TASK_COUNT and SLURM_ARRAY_TASK_MIN are not, so the number of shards is unknown; \
+            "{TASK} is set, but SLURM_ARRAY_TASK_COUNT and SLURM_ARRAY_TASK_MIN are not, so the number of parts is unknown; \
              use --shard I/N (1/1 is the whole campaign)"
         ));
     };
@@ -92,8 +92,8 @@ fn slurm(environment: JobEnvironment<'_>) -> Result<Option<(Shard, &'static str)
     // Only an array of several tasks, evenly numbered from 0 or 1, is taken to be a whole campaign.
     if count < 2 || first > 1 || read("MAX")?.is_some_and(|max| max != last) {
         return Err(format!(
-            "{TASK} is {task}, in an array of {count}, which may be only some shards of a campaign; number the tasks from 1 and \
-             set {SHARD_COUNT} to the number of all shards, or use --shard I/N (1/1 is the whole campaign)"
+            "{TASK} is {task}, in an array of {count}, which may be only some parts of a campaign; number the tasks from 1 and \
+             set {SHARD_COUNT} to the number of all parts, or use --shard I/N (1/1 is the whole campaign)"
         ));
     }
     Ok(Some((shard_of_job(TASK, task / step, first / step, count)?, TASK)))
@@ -105,9 +105,7 @@ fn shard_of_job(variable: &str, number: u64, first: u64, of: u64) -> Result<Shar
         Some(before) if before < of => Ok(Shard { index: before + 1, of }),
         _ => {
             let last = first.saturating_add(of).saturating_sub(1);
-            Err(format!(
-                "{variable} is {number}; with {of} shards it must be a number from {first} to {last}"
-            ))
+            Err(format!("{variable} is {number}; with {of} parts it must be a number from {first} to {last}"))
         }
     }
 }

@@ -171,7 +171,7 @@ impl Campaign {
             let options: Vec<String> =
                 interrupted.iter().map(|(file, _)| format!("--resume={}", file.display())).collect();
             return Err(CommandError::usage(format!(
-                "{} campaigns, or shards of one, were interrupted in {}; choose one: {}",
+                "{} campaigns, or parts of one, were interrupted in {}; choose one: {}",
                 options.len(),
                 folder.display(),
                 options.join(", ")
@@ -292,7 +292,7 @@ fn cannot_write(folder: &Path, error: &io::Error) -> CommandError {
 
 fn already_running(state: &Path) -> CommandError {
     CommandError::usage(format!(
-        "{}: another process is running this campaign, or this shard of it; wait until it ends",
+        "{}: another process is running this campaign, or this part of it; wait until it ends",
         state.display()
     ))
 }

@@ -56,11 +56,11 @@ impl fmt::Display for Shard {
 
 /// Parses `2/8`, the second of eight shards.
 pub(crate) fn shard(text: &str) -> Result<Shard, String> {
-    let wrong = || format!("'{text}' is not a shard: write I/N with 1 ≤ I ≤ N, as 2/8");
+    let wrong = || format!("'{text}' is not a part: write I/N with 1 ≤ I ≤ N, as 2/8");
     let (index, of) = text.split_once('/').ok_or_else(wrong)?;
     let (index, of) = (index.parse().map_err(|_| wrong())?, of.parse().map_err(|_| wrong())?);
     if of > MAX_SHARDS {
-        return Err(format!("'{text}' is not a shard: a campaign has at most {MAX_SHARDS} of them"));
+        return Err(format!("'{text}' is not a part: a campaign has at most {MAX_SHARDS} of them"));
     }
     if index == 0 || index > of { Err(wrong()) } else { Ok(Shard { index, of }) }
 }

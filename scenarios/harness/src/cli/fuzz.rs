@@ -259,7 +259,7 @@ impl FuzzCommand {
         let shard = self.shard()?;
         if shard.is_some_and(|shard| shard.of > 1) && self.from.is_none() {
             return Err(CommandError::usage(
-                "a shard of a campaign needs --from, with the same seed or label for all shards.\n\
+                "a part of a campaign needs --from, with the same seed or label for all parts.\n\
                  To run the whole campaign here, pass --shard 1/1.",
             ));
         }
@@ -292,7 +292,7 @@ impl FuzzCommand {
         let found = shard_of_environment(&|name| std::env::var(name).ok()).map_err(CommandError::Usage)?;
         let Some((shard, variable)) = found else { return Ok(None) };
         if self.from.is_none() || self.publish.reports.verbose {
-            print_line(&format!("{variable} selects shard {shard} of the campaign"))?;
+            print_line(&format!("{variable} selects part {shard} of the campaign"))?;
         }
         Ok(Some(shard))
     }

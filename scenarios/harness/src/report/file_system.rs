@@ -12,7 +12,9 @@ pub(crate) fn file_system_line(outcome: &RunResult) -> Option<String> {
     }
     let model = outcome.tested.file_system()?;
     Some(match model {
-        FileSystem::Ext4 => format!("file system: {model}, with its default mount options"),
+        FileSystem::Ext4 => {
+            format!("file system: {model} allows this failure, even with its default mount options")
+        }
         FileSystem::Xfs => {
             let declaration = match outcome.profile {
                 StoryKind::StoryFile => "set `file-system = \"ext4\"`",

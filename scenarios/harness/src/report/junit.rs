@@ -63,7 +63,7 @@ pub(crate) fn junit(overview: &Overview<'_>) -> String {
     } else if result.incomplete.is_some() {
         cases.push(without_runs("campaign", "the campaign has finished", CaseElement::Error, obstacles));
     } else if !result.is_complete() {
-        cases.push(without_runs("merge", "every shard has finished", CaseElement::Failure, obstacles));
+        cases.push(without_runs("merge", "every part has finished", CaseElement::Failure, obstacles));
     }
     for (file, why) in &result.corpus_skipped {
         cases.push(without_runs("corpus", file, CaseElement::Skipped, why.clone()));

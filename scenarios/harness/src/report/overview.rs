@@ -101,7 +101,7 @@ impl<'a> Overview<'a> {
         let mut lines = Vec::new();
         if !result.missing.is_empty() {
             let missing: Vec<_> = result.missing.iter().map(Shard::to_string).collect();
-            lines.push(format!("shards are missing: {}", missing.join(", ")));
+            lines.push(format!("parts are missing: {}", missing.join(", ")));
         }
         for (shard, done) in &result.unfinished {
             let runs = match (CampaignPlan { shard: Some(*shard), ..result.plan.clone() }).total() {
@@ -110,7 +110,7 @@ impl<'a> Overview<'a> {
             };
             lines.push(match &result.incomplete {
                 Some(why) => format!("the campaign is incomplete after {runs}: {why}"),
-                None => format!("shard {shard} has not finished: {runs}"),
+                None => format!("part {shard} has not finished: {runs}"),
             });
         }
         if result.is_nondeterministic {

@@ -107,7 +107,7 @@ pub(crate) fn markdown(overview: &Overview<'_>, limit: usize) -> String {
 fn table(overview: &Overview<'_>) -> String {
     let mut text =
         format!("# Stormglass: {}\n\n{}. Seeds {}", overview.status(), overview.totals(), overview.seeds());
-    text.extend(overview.result.plan.shard.map(|shard| format!(", shard {shard}")));
+    text.extend(overview.result.plan.shard.map(|shard| format!(", part {shard}")));
     text.push_str(".\n");
     text.extend(overview.obstacles().iter().map(|obstacle| format!("\n**{}**\n", inline(obstacle))));
     text.push_str("\n| story | runs | failed | result | distinct failures |\n");

@@ -43,7 +43,7 @@ pub(crate) fn opening(plan: &CampaignPlan, plural: &str) -> String {
     if !is_default(&plan.schedule) {
         text += &format!(", schedule {}", plan.schedule);
     }
-    text.extend(plan.shard.map(|shard| format!(", shard {shard}")));
+    text.extend(plan.shard.map(|shard| format!(", part {shard}")));
     printable(&text)
 }
 

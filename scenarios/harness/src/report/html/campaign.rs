@@ -80,7 +80,7 @@ impl CampaignPage<'_> {
         if !cpu.is_zero() {
             about.push(format!("{} of CPU time", real_time(cpu)));
         }
-        about.extend(result.plan.shard.map(|shard| format!("shard {shard} of the campaign")));
+        about.extend(result.plan.shard.map(|shard| format!("part {shard} of the campaign")));
         about.extend(result.plan.bug.as_ref().map(|bug| format!("planted bug {bug}")));
         about.push(format!("Stormglass {}", result.plan.stormglass));
         let data = CampaignView {
