@@ -97,3 +97,17 @@ fn hash_order_is_named_where_it_is_not_controlled() {
         assert_eq!(output.contains("The likely cause is the order of a `HashMap`"), !COVERED, "{output}");
     }
 }
+
+#[test]
+fn a_failure_whose_signature_varies_is_measured_only_briefly() {
+    // Without the guard, the failure does not repeat, and so is not measured.
+    if !COVERED {
+        return;
+    }
+    let project = Project::new();
+    project.test("missing::hash_order", FAILED);
+    let [path] = &project.corpus()[..] else { panic!("one finding is kept") };
+    let finding: serde_json::Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+    let tries = finding["reproduction"]["tries"].as_u64().unwrap();
+    assert!((1..100).contains(&tries), "{tries}");
+}

@@ -201,7 +201,7 @@ fn is_trial_of_sweep(finding: &SavedRun) -> bool {
         && aims_at_site(&finding.overrides)
 }
 
-/// Adds tries to `baseline`, until it has `enough_failures` or `max_tries`.
+/// Adds tries to `baseline`, until it has `enough_failures` or `max_tries`, or its signatures turn out to vary.
 fn measure_further(
     finding: &SavedRun,
     mut baseline: Reproduction,
@@ -229,7 +229,7 @@ fn measure_further(
         let others =
             outcome.failures.iter().filter(|failure| failure.verdict.is_failure() && !is_own(failure));
         baseline.others.extend(others.map(|failure| failure.identity.id()));
-        baseline.failed >= enough_failures
+        baseline.failed >= enough_failures || baseline.has_varying_signatures()
     })?;
     Ok(baseline)
 }
