@@ -24,13 +24,15 @@ const FRAMEWORK: &str = "-p stormglass-sim -p stormglass-checker -p stormglass-h
 const DEMO: &str = "--package stormglass --no-default-features --features mapreduce,raft,shardkv";
 
 /// Parts of the names of the slowest tests of `QUICK_TARGETS`. `cargo test-core` skips them, and `ci end-to-end` runs them.
-const LONG_TESTS: [&str; 9] = [
+const LONG_TESTS: [&str; 11] = [
     "a_long_fork_is_found",
+    "a_record_may_be_lost_or_torn_until_it_is_confirmed",
     "all_histories_of_three_",
     "every_bug_is_caught_by_its_story",
     "every_story_holds_with_more_seeds",
     "every_story_is_deterministic",
     "main_stories_find_bugs",
+    "many_states_of_a_long_queue_take_little_memory",
     "random_histories_of_up_to_eight_operations",
     "the_rare_events_of_a_sample_of_stories_occur",
     "work_completes_during_most_storms",
