@@ -178,7 +178,8 @@ fn figure_16(trials: u64) {
 
 fn print_curves(curves: &[Curve]) {
     figure::table("<election timeout | min | median | mean | 99 % | worst");
-    for Curve { name, downtimes } in curves {
+    // Both charts end with the same curve, which a table needs only once.
+    for Curve { name, downtimes } in &curves[..curves.len() - 1] {
         let [min, median, high, worst] = [0.0, 0.5, 0.99, 1.0].map(|share| downtimes.quantile(share));
         println!("| {name} | {min:.0} | {median:.0} | {:.0} | {high:.0} | {worst:.0} |", downtimes.mean());
     }
