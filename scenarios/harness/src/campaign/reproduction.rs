@@ -30,15 +30,6 @@ impl Reproduction {
     /// A rate that rests on fewer failures than this is measured further, if possible.
     pub(super) const FEW_FAILURES: u64 = 3;
 
-    /// The number of other signatures from which `has_varying_signatures` can be true.
-    const MANY_OTHERS: usize = 50;
-
-    /// Returns whether most tries have failed with a signature of their own, as when a panic's message has a random word.
-    /// More tries would then hardly repeat the finding's signature.
-    pub(super) fn has_varying_signatures(&self) -> bool {
-        self.others.len() >= Self::MANY_OTHERS && 2 * self.others.len() as u64 > self.tries
-    }
-
     pub(crate) fn is_vague(&self) -> bool {
         self.failed < Self::FEW_FAILURES
     }

@@ -34,6 +34,10 @@ pub(crate) use file_system::OnExt4;
 const ENOUGH_FAILURES: u64 = 8;
 const MAX_MEASURED: u64 = 200;
 
+/// Measuring also stops after this many consecutive tries that each fail with a new signature, as when a panic's message
+/// has a random word. More tries would hardly repeat the finding's signature.
+const MAX_NEW_IN_A_ROW: u64 = 30;
+
 /// The number of passing runs at which verification stops if the reproduction rate is unknown.
 const BLIND_TRIES: u64 = 60;
 
@@ -201,7 +205,7 @@ fn is_trial_of_sweep(finding: &SavedRun) -> bool {
         && aims_at_site(&finding.overrides)
 }
 
-/// Adds tries to `baseline`, until it has `enough_failures` or `max_tries`, or its signatures turn out to vary.
+/// Adds tries to `baseline`, until it has `enough_failures` or `max_tries`.
 fn measure_further(
     finding: &SavedRun,
     mut baseline: Reproduction,
@@ -223,13 +227,16 @@ fn measure_further(
     let own_failures = finding.failures();
     let is_own =
         |failure: &Failure| own_failures.iter().any(|own| own.recurs_as(failure, Tolerance::OtherBuild));
+    let mut new_in_a_row = 0;
     try_until(finding, SimilarRuns::nth, pool, baseline.tries..max_tries, time, &mut |_, outcome| {
         baseline.tries += 1;
         baseline.failed += u64::from(finding.recurs_in(&outcome, Tolerance::OtherBuild));
         let others =
             outcome.failures.iter().filter(|failure| failure.verdict.is_failure() && !is_own(failure));
+        let known = baseline.others.len();
         baseline.others.extend(others.map(|failure| failure.identity.id()));
-        baseline.failed >= enough_failures || baseline.has_varying_signatures()
+        new_in_a_row = if baseline.others.len() > known { new_in_a_row + 1 } else { 0 };
+        baseline.failed >= enough_failures || new_in_a_row >= MAX_NEW_IN_A_ROW
     })?;
     Ok(baseline)
 }
