@@ -232,13 +232,16 @@ fn cargo_builds_once_on_this_machine() {
 
 fn a_failure_names_the_option_for_a_hidden_path() {
     let Some(folder) = story("", "") else { return };
-    let (inner, absolute) = (folder.path().join("inner"), folder.path().join("c.sh"));
-    fs::create_dir(&inner).unwrap();
-    for script in ["cat ../c.sh", "mkdir a; cd a; cat ../../c.sh", &format!("cat {}", absolute.display())] {
+    // The advice first looks for `../../data` from `inner`, which must not lead into the shared temporary folder.
+    let outer = folder.path().join("outer");
+    let (inner, absolute) = (outer.join("inner"), outer.join("data"));
+    fs::create_dir_all(&inner).unwrap();
+    fs::write(&absolute, "").unwrap();
+    for script in ["cat ../data", "mkdir a; cd a; cat ../../data", &format!("cat {}", absolute.display())] {
         fs::write(inner.join("t.sh"), script).unwrap();
         let exec = |options| call(&inner, &format!("exec --seeds 1 --shrink-time 0 {options} -- sh t.sh"));
-        exec("").code(1).stdout("--readable ../c.sh shows it");
-        exec("--readable ../c.sh").code(0);
+        exec("").code(1).stdout("--readable ../data shows it");
+        exec("--readable ../data").code(0);
     }
 }
 
