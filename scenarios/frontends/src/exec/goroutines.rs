@@ -65,8 +65,8 @@ impl Watcher {
         });
     }
 
-    /// Records the test program's goroutines when a test fails. If another test has failed before, its snapshots stay,
-    /// unless the test that fails now is `self.test`.
+    /// Records the test program's goroutines when a test fails. Only the first failure is recorded, except that a
+    /// failure of `self.test` replaces that of another test.
     fn note_failure(&mut self, process: &dyn Debuggee) {
         let earlier = self.snapshots.take();
         self.take_snapshot(process);

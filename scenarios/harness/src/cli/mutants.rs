@@ -60,7 +60,7 @@ pub(crate) struct MutantsCommand {
     #[arg(long, value_name = "NUMBER", conflicts_with = "sample")]
     #[arg(help_heading = "Mutants", hide_short_help = true)]
     only: Option<u32>,
-    /// Try part I of N of the mutants
+    /// Split the mutants into N parts, and try only part I
     #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard, help_heading = "Mutants", hide_short_help = true)]
     shard: Option<Shard>,
     /// Features with which the program is built

@@ -34,8 +34,8 @@ pub(crate) use file_system::OnExt4;
 const ENOUGH_FAILURES: u64 = 8;
 const MAX_MEASURED: u64 = 200;
 
-/// Measuring also stops after this many consecutive tries that each fail with a new signature, as when a panic's message
-/// has a random word. More tries would hardly repeat the finding's signature.
+/// Measuring gives up after this many runs in a row have each failed with a signature not seen before. That happens if a
+/// panic's message contains a random word, and further runs are then unlikely to match the finding.
 const MAX_NEW_IN_A_ROW: u64 = 30;
 
 /// The number of passing runs at which verification stops if the reproduction rate is unknown.

@@ -155,8 +155,8 @@ impl Shrinker<'_> {
         Ok(())
     }
 
-    /// Switches off the *watch*, in which some seeds observe the servers for minutes after the storm, if the run still
-    /// fails without it. Otherwise every candidate that passes would pay for those minutes.
+    /// Removes the *watch*, the minutes for which some seeds observe the servers after the storm, unless the failure
+    /// needs it. This speeds up shrinking, because each later candidate that passes would run through the whole watch.
     fn remove_watch(&mut self) -> PassResult {
         // Only cluster tests watch, and only they count their operations by kind.
         let is_cluster = !self.outcome.tested.exercised.operations.is_empty();
