@@ -38,7 +38,7 @@ impl Log {
     /// Reads the existing log into `store`, and opens a new one that certainly holds the same data.
     pub(super) async fn open(config: Config, bugs: Bugs, store: &mut Store) -> Result<Log, LogError> {
         let Config { directory, compact_after } = config;
-        let place = Place { directory, compact_after, mistakes: mistakes(bugs) };
+        let place = Place { mistakes: mistakes(bugs), ..Place::new(&directory, compact_after) };
         if let Some((records, length)) = place.read().await? {
             records.into_iter().for_each(|record| store.replay(record));
             if bugs.has(Bug::TrustsPageCache) {

@@ -34,8 +34,9 @@
 //!
 //! # Limits
 //!
-//! * A server that has lost its disk [refuses to start](server::Error::LostState) until it is removed and added again.
-//!   It cannot tell that its directory is an old copy, so never restore one server from a backup.
+//! * A server that has lost [its disk](server::Error::LostState) or [a part of its log](storage::StorageError::Damaged)
+//!   refuses to start until it is removed and added again. Only a leader that has stayed in office can tell that a whole
+//!   directory is an old copy, so never restore one server from a backup.
 //! * Malicious servers and corrupted messages are not tolerated.
 
 pub mod admin;

@@ -1,15 +1,19 @@
 //! The data directories of `stormglass serve`: a file in each says which server made it and in which format,
 //! and one server uses it at a time.
 
+use std::fmt::Display;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use stormglass_harness::internal::{CommandError, os};
 
-/// The format of the files that servers and coordinators store. Increase it whenever a stored type changes, and
-/// let the new version migrate older files or read them, too: `tests/real/released` has samples.
-pub const FORMAT: u32 = 1;
+/// The format of the files that servers store. Increase it whenever a stored type changes, and let the new version
+/// migrate older files or read them, too: `tests/real/released` has samples.
+///
+/// Format 2 adds the watermarks of logs, and what servers remember of the identities of others. An earlier version would
+/// not maintain these, so a directory of format 1 is marked as format 2 when it is first used.
+pub const FORMAT: u32 = 2;
 
 /// The server to which a directory belongs.
 pub struct Owner<'a> {
@@ -57,7 +61,8 @@ pub fn own(directory: &Path, owner: &Owner<'_>) -> Result<Owned, CommandError> {
         );
         return Err(CommandError::usage(text));
     }
-    let mut file = File::options().create(true).read(true).append(true).open(&path).map_err(wrong)?;
+    let mut file =
+        File::options().create(true).truncate(false).read(true).write(true).open(&path).map_err(wrong)?;
     match file.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
@@ -82,7 +87,20 @@ pub fn own(directory: &Path, owner: &Owner<'_>) -> Result<Owned, CommandError> {
             format!("--data {shown}: it was created with other flags\n  then: {found}\n  now:  {mark}");
         return Err(CommandError::usage(text));
     }
+    if format < FORMAT {
+        file.seek(SeekFrom::Start(found.len() as u64)).map_err(wrong)?;
+        file.write_all(format!("Format {FORMAT}.\n").as_bytes()).map_err(wrong)?;
+        file.sync_all().map_err(wrong)?;
+    }
     Ok(Owned { _lock: file, mark: path, was_created })
+}
+
+/// Returns the error of a server that has no procedure of its own for a damaged log.
+pub fn damaged(flag: &str, error: impl Display) -> CommandError {
+    CommandError::usage(format!(
+        "{flag}: {error}\n  Keep this server stopped and its directory as it is; the other servers continue if they have its \
+         data.\n  Do not restore a backup: it lacks writes that the server has acknowledged."
+    ))
 }
 
 /// Returns the text of a mark without its last line, and the format that this line names. Version 0.1.0, which

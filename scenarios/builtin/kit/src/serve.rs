@@ -11,12 +11,13 @@ use clap::Args;
 use stormglass_base::admission::{Admission, Applicant, Witnesses};
 use stormglass_base::rsm::ServerId;
 use stormglass_base::server_error::ServerError as Error;
+use stormglass_base::storage::log::LogError;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{real, select, signal};
 
 use crate::addresses::{address, addresses, peer};
-use crate::data_dir::{Owner, own};
+use crate::data_dir::{Owner, damaged, own};
 use crate::log_output;
 
 /// Where a server listens.
@@ -212,6 +213,7 @@ pub fn run(
         None | Some(Ok(())) => Ok(0),
         Some(Err(Error::Port { source, .. })) => Err(port_error(listen, &source)),
         Some(Err(error @ Error::LostState { .. })) => Err(CommandError::usage(format!("--data: {error}"))),
+        Some(Err(Error::Log(error @ LogError::Content { .. }))) => Err(damaged("--data", error)),
         Some(Err(error)) => Err(CommandError::Internal(error.to_string())),
     }
 }

@@ -63,7 +63,7 @@ fn a_new_directory_names_its_format() {
         assert!(server.is_running(), "{}", server.err());
         fs::read_to_string(folder.path().join("data/stormglass-kv")).ok().filter(|text| !text.is_empty())
     });
-    assert!(mark.ends_with("\nFormat 1.\n"), "{mark}");
+    assert!(mark.ends_with("\nFormat 2.\n"), "{mark}");
 }
 
 #[test]

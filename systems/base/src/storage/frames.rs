@@ -12,7 +12,8 @@
 //! Consensus-Based Storage", FAST 2018): is an invalid frame the tail of a write that a power loss cut short,
 //! or damage to durable data? An invalid frame at offset `p` is damage if a later frame says that more than
 //! `p` bytes had been synced. Otherwise no reply depended on the data at or after `p`, and the tail can be
-//! removed. Damage to the last synced frames is noticed only if another frame was written after them.
+//! removed. Damage to the last synced frames, which no frame follows, is left to the
+//! [`watermark`](super::watermark).
 
 use crc32c::crc32c_append;
 
@@ -33,10 +34,7 @@ pub struct Unframable(pub usize);
 
 /// The error for damage to durable data. The file must not be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the frame at byte {at} is damaged, and the one at byte {witness} shows that it had been synced: \
-     the disk lost durable data; restore the file from a copy"
-)]
+#[error("the frame at byte {at} is damaged, and the one at byte {witness} shows that it had been synced")]
 pub struct Damaged {
     /// The offset of the first invalid frame.
     pub at: u64,

@@ -24,9 +24,11 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use stormglass_sim::fs::{self, File};
+use stormglass_sim::node::is_simulated;
 
 use crate::storage::directory::sync_name;
 use crate::storage::records::{self, WalError};
+use crate::storage::watermark::{Position, Watermark};
 
 /// Why a log cannot be opened or used any longer.
 #[derive(Debug, thiserror::Error)]
@@ -58,6 +60,8 @@ pub struct Place {
     pub directory: PathBuf,
     /// Compact after this many appended bytes, or as many as the compacted log had if that is more.
     pub compact_after: u64,
+    /// Whether a [`Watermark`] shows that the log has been emptied, cut or deleted.
+    pub has_watermark: bool,
     /// Planted mistakes.
     pub mistakes: Vec<Mistake>,
 }
@@ -74,9 +78,11 @@ pub enum Mistake {
 }
 
 impl Place {
-    /// Returns the place of a log without mistakes.
+    /// Returns the place of a log without mistakes. It has a watermark on a real disk. In a world no operator touches
+    /// the files, so seeds do not pay for one.
     pub fn new(directory: &Path, compact_after: u64) -> Place {
-        Place { directory: directory.to_owned(), compact_after, mistakes: Vec::new() }
+        let directory = directory.to_owned();
+        Place { directory, compact_after, has_watermark: !is_simulated(), mistakes: Vec::new() }
     }
 
     /// Returns the records of the log, and their length in bytes; `None` if there is no log.
@@ -85,18 +91,40 @@ impl Place {
             .await
             .map_err(io_error("create the directory", &self.directory))?;
         let path = self.path();
+        let synced = self.watermark().await?.map(|end| end.length);
+        let damaged = |source| LogError::Content { path: path.clone(), source };
         if !fs::try_exists(&path).await.map_err(io_error("look for", &path))? {
-            return Ok(None);
+            return if synced.is_some() { Err(damaged(WalError::Missing)) } else { Ok(None) };
         }
         let bytes = fs::read(&path).await.map_err(io_error("read", &path))?;
-        records::decode(&bytes).map(Some).map_err(|source| LogError::Content { path, source })
+        let (records, found) = records::decode(&bytes).map_err(damaged)?;
+        match synced {
+            Some(synced) if found < synced => Err(damaged(WalError::Short { found, synced })),
+            _ => Ok(Some((records, found))),
+        }
+    }
+
+    async fn watermark(&self) -> Result<Option<Position>, LogError> {
+        if self.has_watermark { Watermark::read(&self.directory).await } else { Ok(None) }
     }
 
     /// Replaces the log by one with these records. The old one stays until the new one is complete, so that a
     /// power loss at any moment leaves one of the two.
     pub async fn write<R: Serialize>(self, records: impl IntoIterator<Item = R>) -> Result<Log<R>, LogError> {
-        let (file, length) = replace_file(&self.directory, "log", records, &self.mistakes).await?;
-        Ok(Log::opened(self, file, length))
+        let bytes = encode_file(&self.directory, "log", records)?;
+        let end = Position { segment: 0, length: bytes.len() as u64 };
+        // A crash leaves either log, so the watermark must first be true of both.
+        let lowered = match self.watermark().await? {
+            Some(old) => Some(Watermark::create(&self.directory, old.min(end)).await?),
+            None => None,
+        };
+        let file = replace_bytes(&self.directory, "log", &bytes, &self.mistakes).await?;
+        let watermark = match lowered {
+            Some(watermark) => Some(watermark.advance(end).await.map(|()| watermark)?),
+            None if self.has_watermark => Some(Watermark::create(&self.directory, end).await?),
+            None => None,
+        };
+        Ok(Log { watermark, ..Log::opened(self, file, end.length) })
     }
 
     /// Opens the existing log, of which `length` bytes are valid, as if all of them were durable: a mistake.
@@ -119,13 +147,29 @@ pub(crate) async fn replace_file<R: Serialize>(
     records: impl IntoIterator<Item = R>,
     mistakes: &[Mistake],
 ) -> Result<(File, u64), LogError> {
+    let bytes = encode_file(directory, name, records)?;
+    Ok((replace_bytes(directory, name, &bytes, mistakes).await?, bytes.len() as u64))
+}
+
+fn encode_file<R: Serialize>(
+    directory: &Path,
+    name: &str,
+    records: impl IntoIterator<Item = R>,
+) -> Result<Vec<u8>, LogError> {
+    records::encode(records, 0, 0).map_err(|source| LogError::Content { path: directory.join(name), source })
+}
+
+async fn replace_bytes(
+    directory: &Path,
+    name: &str,
+    bytes: &[u8],
+    mistakes: &[Mistake],
+) -> Result<File, LogError> {
     let (path, new) = (directory.join(name), directory.join([name, ".new"].concat()));
-    let bytes =
-        records::encode(records, 0, 0).map_err(|source| LogError::Content { path: new.clone(), source })?;
     let mut create = File::options();
     create.write(true).create(true).truncate(true);
     let file = create.open(&new).await.map_err(io_error("create", &new))?;
-    file.write_all_at(&bytes, 0).await.map_err(io_error("write", &new))?;
+    file.write_all_at(bytes, 0).await.map_err(io_error("write", &new))?;
     if !mistakes.contains(&Mistake::RenamesBeforeFsync) {
         file.sync_all().await.map_err(io_error("sync", &new))?;
     }
@@ -134,7 +178,7 @@ pub(crate) async fn replace_file<R: Serialize>(
         fs::sync_dir(directory).await.map_err(io_error("sync the directory", directory))?;
         sync_name(directory).await.map_err(|(above, why)| io_error("sync the directory", above)(why))?;
     }
-    Ok((file, bytes.len() as u64))
+    Ok(file)
 }
 
 /// An open log of records of type `R`. After an error it must not be used.
@@ -142,6 +186,7 @@ pub(crate) async fn replace_file<R: Serialize>(
 pub struct Log<R> {
     place: Place,
     file: File,
+    watermark: Option<Watermark>,
     length: u64,
     /// The length of the part that is certainly on stable storage.
     synced: u64,
@@ -152,7 +197,7 @@ pub struct Log<R> {
 
 impl<R: Serialize> Log<R> {
     fn opened(place: Place, file: File, length: u64) -> Log<R> {
-        Log { place, file, length, synced: length, compacted: length, records: PhantomData }
+        Log { place, file, watermark: None, length, synced: length, compacted: length, records: PhantomData }
     }
 
     /// Appends records, which a power loss may take until the next [`sync`](Log::sync).
@@ -186,7 +231,10 @@ impl<R: Serialize> Log<R> {
         }
         result.map_err(io_error("sync", &self.place.path()))?;
         self.synced = self.length;
-        Ok(())
+        match &self.watermark {
+            Some(watermark) => watermark.advance(Position { segment: 0, length: self.length }).await,
+            None => Ok(()),
+        }
     }
 
     /// Returns whether the log has grown enough to be compacted.

@@ -25,6 +25,20 @@ pub enum WalError {
         /// The error of the decoder.
         reason: String,
     },
+    /// The log ends before its [watermark](super::watermark).
+    #[error("only {found} bytes are intact, and {synced} had been synced")]
+    Short {
+        /// The length of the valid part.
+        found: u64,
+        /// The length that the watermark has recorded.
+        synced: u64,
+    },
+    /// There is a watermark, but no log.
+    #[error("the file is missing, although the server had synced it")]
+    Missing,
+    /// A file that is always written as a whole has no valid record.
+    #[error("the file is empty or damaged")]
+    NoRecord,
 }
 
 /// Encodes records to be appended to a file of `at` bytes, of which `synced` are known to be on stable

@@ -292,6 +292,15 @@ known_bugs! {
         ReturnsWithoutState = "returns-without-state",
             breaks "I7 votes_survive_crashes", caught_by "raft/swarm";
 
+        /// Keeps no watermark, and so takes a log that was emptied, cut or replaced by an older copy for a complete one.
+        TrustsShortLog = "trusts-short-log",
+            breaks "D committed_survives", caught_by "raft/swarm";
+
+        /// A leader ignores that a follower lacks entries which it has acknowledged. A server whose whole directory was
+        /// restored from a backup then keeps its vote.
+        IgnoresForgottenEntries = "ignores-forgotten-entries",
+            breaks "D committed_survives", caught_by "raft/old_copy";
+
         /// Answers a caller with whatever is applied at its command's index, without comparing terms.
         AnswersByIndex = "answers-by-index",
             breaks "linearizable", caught_by "kvraft/old_leader";

@@ -103,6 +103,9 @@ pub struct Effects {
     /// A violated guarantee that shows another server to be of another cluster or to have lost data. The
     /// server must stop.
     pub broken: Option<String>,
+    /// A follower that no longer has the entry at this index, which it has acknowledged to this leader. It must be
+    /// told to stop, because it may have forgotten its vote too.
+    pub forgotten: Option<(ServerId, Index)>,
     /// Messages that do not depend on `persist`.
     pub send_early: Vec<(ServerId, Request)>,
     /// Changes of durable state, to be written in this order.

@@ -45,6 +45,8 @@ pub(super) enum NextMessage {
 pub(super) struct Progress {
     /// The follower's log equals the leader's up to here, on disk.
     pub(super) match_index: Index,
+    /// The leader's round at the time when it learnt `match_index`. A request of a later round was sent after that.
+    pub(super) matched_in: u64,
     /// The next entry to send.
     pub(super) next_index: Index,
     pub(super) mode: Mode,
@@ -64,6 +66,7 @@ impl Progress {
     pub(super) fn new(next_index: Index, bugs: Bugs) -> Progress {
         Progress {
             match_index: 0,
+            matched_in: 0,
             next_index,
             mode: Mode::Probe { waiting: false },
             acked_round: 0,

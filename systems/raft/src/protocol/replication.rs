@@ -141,10 +141,26 @@ impl Raft {
         match reply.outcome {
             Outcome::Stale => return,
             Outcome::Matched(index) => self.on_matched(from, index),
-            Outcome::Conflict { term, first, refused } => self.on_conflict(from, term, first, refused),
+            Outcome::Conflict { term, first, refused } => {
+                self.check_acknowledged(from, if term.is_some() { refused } else { first }, reply.round);
+                self.on_conflict(from, term, first, refused);
+            }
         }
         self.on_round_answered(from, reply.round);
         self.replicate(from);
+    }
+
+    /// Notices a follower that has lost data: in reply to a request of `round`, it lacks the entry at `lacking`, which it
+    /// had acknowledged before that request was sent. Only a later leader removes such entries.
+    fn check_acknowledged(&mut self, from: ServerId, lacking: Index, round: u64) {
+        let progress = self.leader_state.as_deref().and_then(|state| state.peers.get(&from));
+        if let Some(progress) = progress
+            && lacking <= progress.match_index
+            && round > progress.matched_in
+            && !self.config.bugs.has(Bug::IgnoresForgottenEntries)
+        {
+            self.out.forgotten = Some((from, progress.match_index));
+        }
     }
 
     /// The follower's log equals this one up to `index`, on its disk.
@@ -155,6 +171,7 @@ impl Raft {
         let Some(progress) = progress else { return };
         let index = if self.config.bugs.has(Bug::MatchIsLastIndex) { last_index } else { index };
         if progress.on_match(index) {
+            progress.matched_in = leader_state.round;
             self.advance_commit_index();
             self.continue_transfer(from);
         }

@@ -148,6 +148,7 @@ impl Raft {
             (*offset, *waiting) = (next.min(total), false);
             if next >= total {
                 progress.match_index = progress.match_index.max(reply.last_index.min(last_index));
+                progress.matched_in = leader_state.round;
                 progress.become_replicate();
                 self.advance_commit_index();
                 self.continue_transfer(from);

@@ -42,8 +42,8 @@ pub struct Config<S> {
     /// The initial configuration, the same at all founders of the cluster. Empty at a server that is added
     /// later.
     pub initial: Configuration,
-    /// Whether the server starts at once with an empty directory, instead of waiting to be admitted. This is only for
-    /// tests in which no disk is ever lost, such as those with scripted peers.
+    /// Whether the server starts at once with an empty directory, instead of waiting to be admitted, and never suspects a
+    /// loss of data. This is only for tests in which no disk loses any, such as those with scripted peers.
     pub trusts_empty_directory: bool,
     /// A service that is asked before the cluster is founded, such as the controller of a group; by default none.
     pub registry: Option<Registry>,

@@ -15,7 +15,7 @@ use super::mailbox::{Receiver, Sender};
 use super::proposal_queue::{Call, Caller, Callers, Event};
 use super::shared::Shared;
 use super::transport::Transport;
-use super::{Config, Error, StateMachine, SubmitError};
+use super::{Config, Error, StateMachine, SubmitError, admission};
 use crate::bugs::{Bug, Bugs};
 use crate::message::{Entry, Index, InstallSnapshot, Reply, Request, ServerId, Term};
 use crate::protocol::{Answer, Effects, Input, Persist, Refusal, Role, SendChunk};
@@ -46,6 +46,7 @@ fn defer(effects: &mut Effects, reply_to: Option<oneshot::Sender<Reply>>, deferr
     let Effects {
         seen: _,
         broken: _,
+        forgotten: _,
         send_early: _,
         persist: _,
         send,
@@ -153,6 +154,11 @@ impl<S: StateMachine> EventLoop<S> {
                 Event::Input(input) => self.step(input, None),
                 Event::Call(call) => self.handle_call(call),
                 Event::Failed(error) => return Err(error),
+                Event::Condemned(reason) => {
+                    let server = self.config.protocol.id;
+                    self.config.probe.observe(|| Observation::Unreadable { server, reason: reason.clone() });
+                    return Err(self.storage.condemn(reason).await.into());
+                }
             }
         }
         if self.now() >= self.shared.raft.borrow().deadline() {
@@ -195,6 +201,9 @@ impl<S: StateMachine> EventLoop<S> {
         take_each(&mut effects.seen, |seen| self.config.probe.observe(|| seen));
         if let Some(broken) = effects.broken.take() {
             self.broken.get_or_insert(broken);
+        }
+        if let Some(((follower, index), term)) = effects.forgotten.take().zip(self.leads) {
+            admission::report_forgotten(&self.config, follower, term, index);
         }
         take_each(&mut effects.send_early, |(to, request)| self.transport.send(to, request));
         take_each(&mut effects.persist, |change| self.persist.push(change));

@@ -49,6 +49,7 @@ use stormglass_sim::task::JoinSet;
 use stormglass_sim::time::Instant;
 use transport::Transport;
 
+use crate::bugs::Bug;
 use crate::message::{Index, ServerId};
 use crate::protocol::Raft;
 use crate::spec::{Mark, Observation, Probe, digest_bytes};
@@ -105,6 +106,7 @@ pub enum Error {
 impl From<ServerError> for Error {
     fn from(error: ServerError) -> Error {
         match error {
+            ServerError::Log(error @ LogError::Content { .. }) => Error::Storage(error.into()),
             ServerError::Log(error) => Error::Admission(error),
             ServerError::LostState { directory } => Error::LostState { directory },
             ServerError::Port { address, source } => Error::Port { address, source },
@@ -119,8 +121,8 @@ impl From<ServerError> for Error {
 ///
 /// # Errors
 /// See [`Error`]. The caller should start the server again: only a new start finds out what is on disk after
-/// a failed fsync. After [`Error::LostState`], remove the server from the cluster, and start it with an empty
-/// [`Config::initial`] to add it again.
+/// a failed fsync. After [`Error::LostState`] or [`StorageError::Damaged`], remove the server from the cluster. To add it
+/// again, start it with an empty directory and an empty [`Config::initial`].
 pub fn run<S: StateMachine>(config: Config<S>) -> LocalBoxFuture<'static, Result<(), Error>> {
     run_boxed(config.boxed())
 }
@@ -136,7 +138,9 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
     let admitted = admission::enter(&config).await?;
     // First the port: recovery rewrites the log, which a server started twice by mistake must not do.
     let mut server = rpc::Server::bind(&config.address).await.map_err(&port_error)?;
-    let opened = Storage::open(config.storage.clone(), config.protocol.bugs).await;
+    let bugs = config.protocol.bugs;
+    let has_watermark = !config.trusts_empty_directory && !bugs.has(Bug::TrustsShortLog);
+    let opened = Storage::open(config.storage.clone(), bugs, has_watermark).await;
     if let Err(error @ StorageError::Damaged { .. }) = &opened {
         probe.observe(|| Observation::Unreadable { server: id, reason: error.to_string() });
     }
@@ -154,7 +158,8 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
     let _stopped = ReportStop(probe, id);
     let started = Instant::now();
     let raft = start_protocol(&config, &mut found);
-    let shared = Rc::new(Shared::new(id, raft, config.storage.clone()));
+    let admitted = admitted.unwrap_or_default();
+    let shared = Rc::new(Shared::new(id, raft, config.storage.clone(), admitted.roster.clone()));
     let replica = Rc::new(Replica { machine: RefCell::new((config.machine)()), applied: Cell::new(0) });
     if let Some(snapshot) = &found.snapshot {
         applier::restore(&config, &replica, snapshot)?;
@@ -162,7 +167,7 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
 
     let (events, waiting) = mailbox(config.queue.max(1));
     transport::serve(&mut server, config.cluster, id, &events);
-    admission::serve(&mut server, &config, admitted.unwrap_or_default());
+    admission::serve(&mut server, &config, admitted);
     (config.serve)(&mut server, &config.door);
     let transport =
         Rc::new(Transport::new(config.cluster, id, &config.peers, config.patience, events.clone()));

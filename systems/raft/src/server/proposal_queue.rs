@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use stormglass_base::admission::Roster;
 use stormglass_base::rsm::Log;
 use stormglass_sim::sync::oneshot;
 
@@ -48,6 +49,7 @@ pub struct Status {
 pub(super) trait ReportStatus {
     fn status(&self) -> Status;
     fn leads(&self) -> bool;
+    fn roster(&self) -> Roster;
 }
 
 struct RunningServer {
@@ -76,6 +78,19 @@ impl ProposalQueue {
     /// Returns whether the server runs and believes that it leads. This is cheaper than [`status`](Self::status).
     pub fn leads(&self) -> bool {
         self.0.borrow().as_ref().is_some_and(|server| server.status.leads())
+    }
+
+    /// Returns the random tokens with which the cluster was founded; `None` while the server is not running. A cluster
+    /// that is founded again after the loss of all its directories has other ones.
+    pub fn roster(&self) -> Option<Roster> {
+        self.0.borrow().as_ref().map(|server| server.status.roster())
+    }
+
+    /// Stops the server because another one has shown that its directory lacks data. No later start uses that directory.
+    pub fn condemn(&self, reason: String) {
+        if let Some(server) = &*self.0.borrow() {
+            server.events.send(Event::Condemned(reason));
+        }
     }
 
     /// Appends a command to the log, if this server leads (`Start` in the course labs). Returns once the
@@ -199,6 +214,8 @@ pub(super) enum Event {
     Call(Call),
     /// An error that stops the server.
     Failed(Error),
+    /// The evidence that the server has lost data.
+    Condemned(String),
 }
 
 /// A call through the [`ProposalQueue`].

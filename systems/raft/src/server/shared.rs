@@ -3,6 +3,8 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
+use stormglass_base::admission::Roster;
+
 use super::proposal_queue::{ReportStatus, Status};
 use crate::message::{Index, ServerId, SnapshotMeta};
 use crate::protocol::{Raft, Role};
@@ -14,13 +16,21 @@ pub(super) struct Shared {
     pub(super) raft: RefCell<Raft>,
     pub(super) log_bytes: Cell<u64>,
     pub(super) storage: storage::Config,
+    roster: Roster,
     /// The snapshot that was last sent in chunks.
     sending: RefCell<Option<Rc<Snapshot>>>,
 }
 
 impl Shared {
-    pub(super) fn new(id: ServerId, raft: Raft, storage: storage::Config) -> Self {
-        Shared { id, raft: RefCell::new(raft), log_bytes: Cell::new(0), storage, sending: RefCell::default() }
+    pub(super) fn new(id: ServerId, raft: Raft, storage: storage::Config, roster: Roster) -> Self {
+        Shared {
+            id,
+            raft: RefCell::new(raft),
+            log_bytes: Cell::new(0),
+            storage,
+            roster,
+            sending: RefCell::default(),
+        }
     }
 
     /// Returns what a snapshot up to `index` replaces; `None` if the log no longer has the entry.
@@ -62,6 +72,10 @@ impl ReportStatus for Shared {
             log_bytes: self.log_bytes.get(),
             configuration: raft.configuration().clone(),
         }
+    }
+
+    fn roster(&self) -> Roster {
+        self.roster.clone()
     }
 
     fn leads(&self) -> bool {

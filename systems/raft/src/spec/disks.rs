@@ -63,7 +63,10 @@ fn not_below(past: &Ghost, server: ServerId, term: Term) -> Result<(), String> {
 /// [`commit_quorum`](super::commit_quorum), committed entries stay on the disks of a quorum.
 pub fn committed_survives(past: &Ghost, seen: &Observation) -> Result<(), String> {
     match seen {
-        Observation::Unreadable { server, reason } => Err(format!("s{server} cannot start: {reason}")),
+        Observation::Unreadable { server, reason } => {
+            let is_damaged = past.server(*server).is_some_and(|server| server.is_damaged);
+            ensure(is_damaged, || format!("s{server} cannot start: {reason}"))
+        }
         Observation::Booted { server, snapshot, log, .. } => {
             let Some(before) = past.server(*server) else { return Ok(()) };
             let durable = past.durable(before);

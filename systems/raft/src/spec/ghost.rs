@@ -257,6 +257,7 @@ impl probe::Ghost for Ghost {
         match seen {
             Observation::Booted { .. } => self.boot(seen),
             Observation::Admitted { server, admission } => self.admit(server, admission),
+            Observation::Damaged { server } => self.at(server).is_damaged = true,
             Observation::Gone { server } => {
                 let server = self.at(server);
                 (server.up, server.leads) = (false, None);

@@ -13,6 +13,8 @@ use crate::message::{Configuration, Index, ServerId, Term};
 pub struct Mirror {
     /// Whether the server is running.
     pub up: bool,
+    /// Whether the story has damaged its files.
+    pub is_damaged: bool,
     /// currentTerm in memory.
     pub term: Term,
     /// A term known to be on disk: the server must never start with a lower one.

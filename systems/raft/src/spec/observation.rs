@@ -88,6 +88,11 @@ pub enum Observation {
         /// The admission.
         admission: Admission,
     },
+    /// The story has damaged the files of a server, which may therefore refuse to start until it is replaced.
+    Damaged {
+        /// The server.
+        server: ServerId,
+    },
     /// A server cannot start because its disk is damaged.
     Unreadable {
         /// The server.

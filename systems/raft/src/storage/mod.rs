@@ -16,6 +16,8 @@
 //! * **The log is deleted after the snapshot is durable**, in whole segments, the oldest first.
 //! * **A partial record at the end is dropped; other damage is an error.** Each frame says how much of the
 //!   file was synced when it was written, and each segment how long the previous one is.
+//! * **A log that has lost its end is an error too.** The [`watermark`](stormglass_base::storage::watermark)
+//!   names the newest segment and its synced length.
 
 mod recovery;
 mod replay;
@@ -29,6 +31,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use stormglass_base::storage::directory::sync_name;
+use stormglass_base::storage::log::LogError;
 use stormglass_sim::fs;
 
 use crate::bugs::{Bug, Bugs};
@@ -98,9 +101,18 @@ pub enum StorageError {
     Damaged {
         /// The file or directory.
         path: PathBuf,
-        /// The damage, and what to do.
+        /// The damage.
         reason: String,
     },
+}
+
+impl From<LogError> for StorageError {
+    fn from(error: LogError) -> StorageError {
+        match error {
+            LogError::Io { action, path, source } => StorageError::Io { action, path, source },
+            LogError::Content { path, source } => damaged(&path, source),
+        }
+    }
 }
 
 fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StorageError {

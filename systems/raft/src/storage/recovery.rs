@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::path::Path;
 
+use stormglass_base::storage::watermark::{Position, Watermark};
 use stormglass_sim::fs::{self, File};
 
 use super::replay::{self, Content, Replay};
@@ -14,7 +15,11 @@ use crate::message::Index;
 use crate::protocol::Recovered;
 
 /// Implements [`Storage::open`].
-pub(super) async fn open(config: Config, bugs: Bugs) -> Result<(Storage, Found), StorageError> {
+pub(super) async fn open(
+    config: Config,
+    bugs: Bugs,
+    has_watermark: bool,
+) -> Result<(Storage, Found), StorageError> {
     let directory = &config.directory;
     fs::create_dir_all(directory).await.map_err(io_error("make the directory", directory))?;
     let names = fs::read_dir(directory).await.map_err(io_error("list", directory))?;
@@ -29,12 +34,15 @@ pub(super) async fn open(config: Config, bugs: Bugs) -> Result<(Storage, Found),
         None => None,
     };
     let log = read_log(directory, &numbers(writer::segment_number), bugs).await?;
+    if has_watermark && let Some(synced) = Watermark::read(directory).await? {
+        check_end(directory, log.segments.back(), synced)?;
+    }
     let Log { mut replay, .. } = log;
     if log.segments.is_empty() {
         if snapshot.is_some() {
             return Err(damaged(
                 directory,
-                "it has a snapshot but no log: the log with the server's vote is lost; remove the server from the cluster",
+                "it has a snapshot but no log: the log with the server's vote is lost",
             ));
         }
         config.sync_own_name(bugs).await?;
@@ -47,16 +55,18 @@ pub(super) async fn open(config: Config, bugs: Bugs) -> Result<(Storage, Found),
         snapshot::write(&config, snapshot, bugs).await?;
     }
     let is_trusted = bugs.has(Bug::TrustsPageCache) || bugs.has(Bug::TrustsTornTail);
-    let segments = if is_trusted && !log.segments.is_empty() {
-        continue_log(&config, bugs, log.segments, replay.last()).await?
+    let (mut segments, replaced) = if is_trusted && !log.segments.is_empty() {
+        (continue_log(&config, bugs, log.segments, replay.last()).await?, Vec::new())
     } else {
-        let segments = rewrite_log(&config, bugs, &replay, log.highest + 1).await?;
-        for number in log.numbers {
-            let path = segment_path(directory, number);
-            fs::remove_file(&path).await.map_err(io_error("remove", &path))?;
-        }
-        segments
+        (rewrite_log(&config, bugs, &replay, log.highest + 1).await?, log.numbers)
     };
+    if has_watermark {
+        segments.watermark = Some(Watermark::create(directory, segments.synced_end()).await?);
+    }
+    for number in replaced {
+        let path = segment_path(directory, number);
+        fs::remove_file(&path).await.map_err(io_error("remove", &path))?;
+    }
     let latest = snapshots.pop();
     snapshot::remove(directory, snapshots).await?;
     let recovered = Recovered {
@@ -69,6 +79,27 @@ pub(super) async fn open(config: Config, bugs: Bugs) -> Result<(Storage, Found),
     let (hard, snapshots) = (replay.hard, latest.into_iter().collect());
     let storage = Storage { config, bugs, segments, hard, snapshots, incoming: None };
     Ok((storage, Found { recovered, snapshot }))
+}
+
+/// Checks that the log, whose last valid segment is `last`, reaches its watermark.
+fn check_end(directory: &Path, last: Option<&CompleteSegment>, synced: Position) -> Result<(), StorageError> {
+    let found = last.map(|last| Position { segment: last.number, length: last.length });
+    if found >= Some(synced) {
+        return Ok(());
+    }
+    if synced == Position::UNREACHABLE {
+        return Err(damaged(
+            directory,
+            "another server has shown that it lacks data which this server once had",
+        ));
+    }
+    let reason = match found.filter(|found| found.segment == synced.segment) {
+        Some(found) => {
+            format!("only {} bytes are intact, and {} had been synced", found.length, synced.length)
+        }
+        None => format!("the segment is empty or missing, and {} bytes had been synced", synced.length),
+    };
+    Err(damaged(&segment_path(directory, synced.segment), reason))
 }
 
 /// The state that the segments hold.
@@ -112,10 +143,7 @@ async fn read_log(directory: &Path, numbers: &[u64], bugs: Bugs) -> Result<Log, 
             // The segment was created but never synced.
             None if number == highest => {}
             _ => {
-                return Err(damaged(
-                    &path,
-                    "the first record of the segment is damaged: the disk lost data; remove the server from the cluster",
-                ));
+                return Err(damaged(&path, "the first record of the segment is damaged"));
             }
         }
     }
@@ -128,10 +156,7 @@ async fn read_log(directory: &Path, numbers: &[u64], bugs: Bugs) -> Result<Log, 
                 Some(length) if length == previous => {}
                 Some(length) => {
                     let path = segment_path(directory, number - 1);
-                    let reason = format!(
-                        "only {length} bytes are intact, and {previous} had been synced: the disk lost data; remove the \
-                         server from the cluster"
-                    );
+                    let reason = format!("only {length} bytes are intact, and {previous} had been synced");
                     return Err(damaged(&path, reason));
                 }
             }
@@ -175,6 +200,7 @@ async fn rewrite_log(
         length,
         synced: length,
         last: replay.last(),
+        watermark: None,
     })
 }
 
@@ -195,5 +221,5 @@ async fn continue_log(
     if !bugs.has(Bug::TrustsPageCache) {
         file.sync_all().await.map_err(io_error("sync", &path))?;
     }
-    Ok(Segments { complete: segments, file, path, number, length, synced: length, last })
+    Ok(Segments { complete: segments, file, path, number, length, synced: length, last, watermark: None })
 }

@@ -94,7 +94,7 @@ impl Replay {
             let base = self.base;
             return Err(format!(
                 "the latest snapshot ends at entry {index}, and the log begins after entry {base}: the entries between them are \
-                 lost; remove the server from the cluster"
+                 lost"
             ));
         }
         let dropped = usize::try_from(index - self.base).unwrap_or(usize::MAX);

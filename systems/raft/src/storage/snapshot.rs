@@ -103,11 +103,7 @@ pub(crate) async fn read(config: &Config, index: Index) -> Result<Snapshot, Stor
 fn decode(file: &[u8], index: Index) -> Result<Snapshot, String> {
     let decoded = frames::decode(file).map_err(|damaged| damaged.to_string())?;
     if decoded.length != file.len() {
-        return Err(format!(
-            "the snapshot is damaged at byte {}, although it was synced: the disk lost data; remove the \
-             server from the cluster",
-            decoded.length
-        ));
+        return Err(format!("the snapshot is damaged at byte {}, although it was synced", decoded.length));
     }
     let (last, pieces) = decoded.payloads.split_last().ok_or("the snapshot is empty")?;
     let meta: SnapshotMeta = postcard::from_bytes(last)

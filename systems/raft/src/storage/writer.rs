@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use stormglass_base::storage::frames::{self, Unframable};
+use stormglass_base::storage::watermark::{Position, Watermark};
 use stormglass_sim::fs::{self, File};
 
 use super::snapshot::{self, SnapshotWriter};
@@ -29,8 +30,20 @@ pub(crate) struct Storage {
 
 impl Storage {
     /// Recovers the state that was stored before, and opens the log to continue it.
-    pub(crate) async fn open(config: Config, bugs: Bugs) -> Result<(Storage, Found), StorageError> {
-        recovery::open(config, bugs).await
+    pub(crate) async fn open(
+        config: Config,
+        bugs: Bugs,
+        has_watermark: bool,
+    ) -> Result<(Storage, Found), StorageError> {
+        recovery::open(config, bugs, has_watermark).await
+    }
+
+    /// Records that the directory lacks data, so that no later start uses it. Returns the error that stops the server.
+    pub(crate) async fn condemn(&self, reason: String) -> StorageError {
+        match Watermark::create(&self.config.directory, Position::UNREACHABLE).await {
+            Ok(_) => damaged(&self.config.directory, reason),
+            Err(error) => error.into(),
+        }
     }
 
     /// Returns the bytes of the log on disk.
@@ -155,9 +168,14 @@ pub(super) struct Segments {
     pub(super) synced: u64,
     /// The last index of the log.
     pub(super) last: Index,
+    pub(super) watermark: Option<Watermark>,
 }
 
 impl Segments {
+    pub(super) fn synced_end(&self) -> Position {
+        Position { segment: self.number, length: self.synced }
+    }
+
     /// Returns the bytes of all segments.
     pub(super) fn bytes(&self) -> u64 {
         self.complete.iter().map(|complete| complete.length).sum::<u64>() + self.length
@@ -207,6 +225,13 @@ impl Segments {
         }
         if is_new {
             config.sync_names(bugs).await?;
+        }
+        if let Some(watermark) = self.watermark.as_ref().filter(|_| synced) {
+            watermark.advance(self.synced_end()).await?;
+            // One more sync for each segment lets even a power loss leave the number of the newest.
+            if is_new {
+                watermark.sync().await?;
+            }
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use std::pin::pin;
 use clap::Args;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
-use stormglass_kit::data_dir::{Owned, Owner, own};
+use stormglass_kit::data_dir::{Owned, Owner, damaged, own};
 use stormglass_kit::serve::{Listen, ensure_free, run};
 use stormglass_kv::log;
 use stormglass_kv::protocol::wal;
@@ -62,8 +62,7 @@ fn keep_torn_tail(directory: &Path, log: &Path) -> Result<(), CommandError> {
         return Ok(());
     }
     let bytes = fs::read(log).map_err(wrong)?;
-    let content = wal::decode(&bytes)
-        .map_err(|error| CommandError::usage(format!("--data {data}: {shown}: {error}")))?;
+    let content = wal::decode(&bytes).map_err(|error| damaged(&format!("--data {data}: {shown}"), error))?;
     let torn = bytes.len() as u64 - content.length;
     if torn > 0 {
         let copy = directory.join("log.torn");

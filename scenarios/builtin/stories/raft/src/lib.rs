@@ -11,11 +11,12 @@ use stormglass_kit::{Deployment, System};
 use stormglass_raft::bugs::Bug;
 
 pub use serve::Member;
+pub use stories::accidents::{Accident, Mistake};
 pub use stories::background::{Work, millis};
 pub use stories::cluster::{Plan, RaftCluster, Server, with_small_limits};
 pub use stories::lab::LabObserver;
 pub use stories::replacements::Replacements;
-pub use stories::swarm::{cluster_test, draw_plan};
+pub use stories::swarm::{cluster_test, draw_losses, draw_plan};
 
 /// Returns the stories, planted bugs and commands of this system.
 pub fn system() -> System {

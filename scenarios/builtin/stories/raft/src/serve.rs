@@ -44,7 +44,7 @@ pub struct Member {
     /// Address to listen on; by default the one in --peers
     #[arg(long, value_name = "ADDR", value_parser = address)]
     listen: Option<String>,
-    /// Directory for log and snapshots, and nothing else. A server that has lost it refuses to start, until
+    /// Directory for log and snapshots, and nothing else. A server that has lost any of it refuses to start, until
     /// it is removed from the members and started with --join
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
@@ -108,22 +108,17 @@ impl Member {
             Ok(()) => Ok(0),
             Err(Error::Port { source, .. }) => Err(port_error(&listen, &source)),
             Err(Error::Storage(error @ StorageError::Damaged { .. })) => {
-                Err(CommandError::usage(format!("--data {}: {error}", self.data.display())))
+                let advice = advice(
+                    "If this is the wrong directory, start it with the one that it had",
+                    self.id,
+                    &others,
+                );
+                Err(CommandError::usage(format!("--data {}: {error}{advice}", self.data.display())))
             }
             Err(error @ Error::LostState { .. }) => {
                 owned.abandon();
-                let (id, servers) = (self.id, others.join(","));
-                let replacement = format!(
-                    "\n  If that is gone, replace the server:\n    \
-                     stormglass client raft --servers {servers} members remove {id}\n    \
-                     start it with --join, without --voters, and with an empty --data\n    \
-                     stormglass client raft --servers {servers} members add {id}\n    \
-                     stormglass client raft --servers {servers} members promote {id}"
-                );
-                let replacement = if others.is_empty() { "" } else { &replacement };
-                Err(CommandError::usage(format!(
-                    "--data: {error}\n  Start it with the directory that it had, and check that its volume is mounted.{replacement}"
-                )))
+                let first = "Start it with the directory that it had, and check that its volume is mounted";
+                Err(CommandError::usage(format!("--data: {error}{}", advice(first, self.id, &others))))
             }
             Err(error @ Error::Broken(_)) => Err(CommandError::usage(format!("--peers or --data: {error}"))),
             Err(error) => Err(CommandError::Internal(error.to_string())),
@@ -175,4 +170,22 @@ impl Member {
             ..made
         }
     }
+}
+
+/// Returns the steps for a server that has lost all or a part of its data. `others` are the addresses of its peers.
+fn advice(first_step: &str, id: ServerId, others: &[String]) -> String {
+    let advice = format!(
+        "\n  {first_step}.\n  Do not restore a backup: it lacks writes that the server has acknowledged."
+    );
+    if others.is_empty() {
+        return advice;
+    }
+    let servers = others.join(",");
+    format!(
+        "{advice}\n  If its data is gone, start the other servers, and replace this one:\n    \
+         stormglass client raft --servers {servers} members remove {id}\n    \
+         start it with --join, without --voters, and with an empty --data\n    \
+         stormglass client raft --servers {servers} members add {id}\n    \
+         stormglass client raft --servers {servers} members promote {id}"
+    )
 }

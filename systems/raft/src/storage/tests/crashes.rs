@@ -182,7 +182,7 @@ async fn server(bugs: Bugs, script: Rc<Vec<Act>>, done: Rc<Cell<usize>>, finds: 
     let config = Config { segment: 700, ..Config::default() };
     let first = finds.borrow().len() == 1;
     let report = |result| *finds.borrow_mut().last_mut().unwrap() = Some(result);
-    let (mut storage, found) = match Storage::open(config.clone(), bugs).await {
+    let (mut storage, found) = match Storage::open(config.clone(), bugs, true).await {
         Ok(opened) => opened,
         Err(error) => return report(Err(error.to_string())),
     };

@@ -24,7 +24,7 @@ fn lost_data_is_reported_with_its_file() {
             let config = || Config { segment: 1, ..Config::default() };
             let node = world.node("server", || async {});
             let opened = world.spawn_on(node, async move {
-                let (mut storage, _) = Storage::open(config(), Bugs::NONE).await.unwrap();
+                let (mut storage, _) = Storage::open(config(), Bugs::NONE, true).await.unwrap();
                 for index in 1..=3 {
                     storage.persist(&mut vec![Persist::Append(entries(index, index, 1))]).await.unwrap();
                 }
@@ -34,8 +34,8 @@ fn lost_data_is_reported_with_its_file() {
                 damage(disk);
                 disk.drop_caches();
             });
-            let again =
-                world.spawn_on(node, async move { Storage::open(config(), Bugs::NONE).await.map(drop) });
+            let again = world
+                .spawn_on(node, async move { Storage::open(config(), Bugs::NONE, true).await.map(drop) });
             again.await.unwrap().map_err(|error| error.to_string())
         });
         outcome.unwrap()
@@ -60,7 +60,7 @@ fn overtaken_snapshot_is_deleted_with_the_next() {
         let node = world.node("server", || async {});
         let left = world.spawn_on(node, async move {
             let config = Config::default();
-            let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE).await.unwrap();
+            let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE, true).await.unwrap();
             let theirs = meta(30, 4);
             let install = Persist::Install { meta: theirs.clone(), keep_suffix: false };
             storage.persist(&mut vec![hard(4, None), chunk(&theirs, 3, 0, 1), install]).await.unwrap();
@@ -85,7 +85,7 @@ fn of_several_new_snapshots_only_the_last_is_kept() {
         let node = world.node("server", || async {});
         let left = world.spawn_on(node, async move {
             let config = Config::default();
-            let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE).await.unwrap();
+            let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE, true).await.unwrap();
             storage.persist(&mut vec![hard(1, None), Persist::Append(entries(1, 9, 1))]).await.unwrap();
             for index in 7..=9 {
                 let own = Snapshot { meta: meta(index, 1), bytes: vec![7; 70] };
@@ -100,12 +100,12 @@ fn of_several_new_snapshots_only_the_last_is_kept() {
 }
 
 #[test]
-fn group_of_changes_takes_one_write_and_one_sync() {
+fn group_of_changes_takes_one_sync() {
     let outcome = Sim::new(Seed(1)).run(|world| async move {
         let node = world.node("server", || async {});
         world.disk(node, quick);
         let persisted = world.spawn_on(node, async move {
-            let (mut storage, _) = Storage::open(Config::default(), Bugs::NONE).await.unwrap();
+            let (mut storage, _) = Storage::open(Config::default(), Bugs::NONE, true).await.unwrap();
             let before = world.now();
             let group =
                 [hard(1, None), Persist::Append(entries(1, 5, 1)), Persist::Truncate(4), hard(2, Some(1))];
@@ -115,7 +115,11 @@ fn group_of_changes_takes_one_write_and_one_sync() {
         });
         persisted.await.unwrap()
     });
-    assert_eq!(outcome.unwrap(), Duration::from_micros(9 + 12), "a write takes 9, an fsync 12");
+    assert_eq!(
+        outcome.unwrap(),
+        Duration::from_micros(9 + 12 + 9),
+        "the log and the watermark take 9, an fsync 12"
+    );
 }
 
 #[test]
@@ -124,7 +128,7 @@ fn overwritten_entries_keep_no_segment() {
         let node = world.node("server", || async {});
         let checked = world.spawn_on(node, async move {
             let config = Config { segment: 1, ..Config::default() };
-            let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE).await.unwrap();
+            let (mut storage, _) = Storage::open(config.clone(), Bugs::NONE, true).await.unwrap();
             storage.persist(&mut vec![hard(2, None), Persist::Append(entries(1, 20, 1))]).await.unwrap();
             storage
                 .persist(&mut vec![Persist::Truncate(3), Persist::Append(entries(3, 5, 2))])
@@ -134,7 +138,7 @@ fn overwritten_entries_keep_no_segment() {
             write_snapshot(&config, &snapshot, Bugs::NONE).await.unwrap();
             storage.persist(&mut vec![Persist::Compact(4)]).await.unwrap();
             assert!(storage.log_bytes() < 1000, "{} bytes", storage.log_bytes());
-            let (_, found) = Storage::open(config, Bugs::NONE).await.unwrap();
+            let (_, found) = Storage::open(config, Bugs::NONE, true).await.unwrap();
             assert_eq!(found.recovered.entries, entries(5, 5, 2));
         });
         checked.await.unwrap();

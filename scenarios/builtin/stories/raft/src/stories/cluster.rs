@@ -18,6 +18,7 @@ use stormglass_raft::{protocol, storage};
 use stormglass_sim::time::timeout;
 use stormglass_sim::{NodeId, World};
 
+use super::accidents::{Accident, Mistake};
 use super::checksum_machine::{AppliedLog, ChecksumMachine, command};
 use super::replacements::Replacements;
 
@@ -46,6 +47,8 @@ pub struct Plan {
     pub bulk: usize,
     /// Whether servers may lose their disks, after which an operator replaces them.
     pub has_wipes: bool,
+    /// What an operator may do to the log of one server, which is then replaced too.
+    pub mistake: Option<Mistake>,
 }
 
 impl Plan {
@@ -71,6 +74,7 @@ impl Plan {
             queue: 1024,
             bulk: 0,
             has_wipes: false,
+            mistake: None,
         }
     }
 
@@ -90,7 +94,7 @@ impl Plan {
             patience: self.patience,
             apply_pause: self.apply_pause,
             queue: self.queue,
-            trusts_empty_directory: !self.has_wipes,
+            trusts_empty_directory: !self.has_wipes && self.mistake.is_none(),
             probe: probe.clone(),
             door: queue.clone(),
             ..config
@@ -197,7 +201,7 @@ impl RaftCluster {
         let all = 1..=plan.founders + plan.joiners;
         let peers: BTreeMap<ServerId, String> = all.clone().map(|id| (id, format!("s{id}:7000"))).collect();
         let (mut servers, mut nodes) = (Vec::new(), Vec::new());
-        let replacements = Replacements::default();
+        let replacements = Replacements::new(plan.mistake.map(|mistake| Accident::new(stage, mistake)));
         for id in all {
             let protocol = protocol::Config { id, ..plan.protocol.clone() };
             let queue = ProposalQueue::new();

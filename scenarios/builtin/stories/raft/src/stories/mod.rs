@@ -4,6 +4,7 @@
 //! after every entry. Some run the replicated list with clients, whose history is checked for
 //! linearizability.
 
+pub(crate) mod accidents;
 pub(crate) mod background;
 mod checksum_machine;
 pub(crate) mod cluster;

@@ -1,26 +1,38 @@
-//! An operator who does what a server asks for when it refuses to start without its state.
+//! An operator who does what a server asks for when it refuses to start without its state, or with a part of it.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
 use std::rc::Rc;
 
 use stormglass_raft::message::{Configuration, ServerId};
 use stormglass_raft::protocol::Change;
 use stormglass_raft::server::{Config, Error, ProposalQueue};
+use stormglass_raft::storage::StorageError;
 use stormglass_sim::time::{sleep, timeout};
-use stormglass_sim::{reachable, select};
+use stormglass_sim::{fs, rand, reachable, select};
 
+use super::accidents::Accident;
 use super::background::millis;
 
 /// The operator of one cluster. Clones are the same operator.
 #[derive(Clone, Default)]
 pub struct Replacements {
     queues: Rc<RefCell<BTreeMap<ServerId, ProposalQueue>>>,
+    /// The servers that are being replaced. A power loss may undo their damage, but not their removal.
+    leaving: Rc<RefCell<BTreeSet<ServerId>>>,
+    accident: Option<Rc<Accident>>,
     /// The servers that have been replaced, and so are started as new members from then on.
     replaced: Rc<RefCell<BTreeSet<ServerId>>>,
 }
 
 impl Replacements {
+    /// Returns an operator who may also cause an accident.
+    pub fn new(accident: Option<Accident>) -> Replacements {
+        Replacements { accident: accident.map(Rc::new), ..Replacements::default() }
+    }
+
     /// Runs a server, and starts it again after each error. If it has lost its state, the operator removes it from the
     /// cluster, starts it as a new member, and makes it a voter again.
     pub fn supervise<S, F, R>(&self, config: Config<S>, run: R) -> impl Future<Output = ()> + use<S, F, R>
@@ -31,7 +43,11 @@ impl Replacements {
         let (operator, id) = (self.clone(), config.protocol.id);
         self.queues.borrow_mut().insert(id, config.door.clone());
         async move {
+            operator.accident.iter().for_each(|accident| accident.before_start(&config));
             loop {
+                if operator.leaving.borrow().contains(&id) {
+                    operator.remove(id, &config.storage.directory).await;
+                }
                 let ended = if operator.replaced.borrow().contains(&id) {
                     select! {
                         ended = run(Config { initial: Configuration::default(), ..config.clone() }) => ended,
@@ -42,18 +58,30 @@ impl Replacements {
                 };
                 match ended {
                     Ok(()) => return,
-                    Err(Error::LostState { .. }) => operator.remove(id).await,
+                    Err(Error::LostState { .. }) => _ = operator.leaving.borrow_mut().insert(id),
+                    Err(Error::Storage(StorageError::Damaged { .. })) if operator.has_damaged(id) => {
+                        reachable!("raft: a server refuses to start with a part of its log");
+                        operator.leaving.borrow_mut().insert(id);
+                    }
                     Err(_) => sleep(millis(50)).await,
                 }
             }
         }
     }
 
-    async fn remove(&self, id: ServerId) {
+    fn has_damaged(&self, id: ServerId) -> bool {
+        self.accident.as_ref().is_some_and(|accident| accident.has_hit(id))
+    }
+
+    async fn remove(&self, id: ServerId, directory: &Path) {
         reachable!("raft: a server refuses to start without its state");
         let is_member =
             |members: &Configuration| members.voters.contains(&id) || members.learners.contains(&id);
         while !self.reach(|members| is_member(members).then_some(Change::Remove(id))).await {}
+        while self.has_damaged(id) && move_aside(directory).await.is_err() {
+            sleep(millis(50)).await;
+        }
+        self.leaving.borrow_mut().remove(&id);
         self.replaced.borrow_mut().insert(id);
     }
 
@@ -84,4 +112,12 @@ impl Replacements {
         _ = timeout(millis(1000), queue.change(change)).await;
         false
     }
+}
+
+/// Renames a directory durably, if it exists.
+async fn move_aside(directory: &Path) -> io::Result<()> {
+    if fs::try_exists(directory).await? {
+        fs::rename(directory, format!("damaged-{}", rand::random_u64())).await?;
+    }
+    fs::sync_dir(".").await
 }

@@ -8,6 +8,7 @@ use stormglass_harness::weather::Kind;
 use stormglass_harness::{Stage, Story, Weather};
 use stormglass_raft::list::client::{Clerk, Config};
 
+use super::accidents::Mistake;
 use super::background::millis;
 use super::cluster::{Plan, RaftCluster};
 
@@ -20,6 +21,7 @@ pub(super) fn story() -> Story {
         .sometimes("the membership changed")
         .sometimes("a read was served")
         .sometimes("raft: a server refuses to start without its state")
+        .sometimes("raft: a server refuses to start with a part of its log")
 }
 
 async fn swarm(stage: Stage) {
@@ -64,7 +66,8 @@ pub fn draw_plan(stage: &Stage) -> Plan {
     match focus(stage) {
         Focus::Progress => return plan,
         Focus::Members => plan.joiners = stage.setting("spare servers", [0, 2]),
-        Focus::Safety => plan.has_wipes = plan.founders % 2 == 1 && stage.setting("wipes", [false, true]),
+        Focus::Safety if plan.founders.is_multiple_of(2) => {}
+        Focus::Safety => (plan.has_wipes, plan.mistake) = draw_losses(stage),
     }
     // An even number of voters tolerates no more failures than one fewer, so the last server often only learns.
     plan.learners =
@@ -77,6 +80,15 @@ pub fn draw_plan(stage: &Stage) -> Plan {
     plan.patience = stage.setting("peer timeout", [150, 1000, 4000].map(millis));
     plan.apply_pause = stage.setting("apply pause", [0, 0, 0, 20].map(millis));
     plan
+}
+
+/// Draws whether servers lose their disks, and otherwise whether one loses a part of its log.
+pub fn draw_losses(stage: &Stage) -> (bool, Option<Mistake>) {
+    if stage.setting("wipes", [false, true]) {
+        return (true, None);
+    }
+    let mistakes = [Mistake::Emptied, Mistake::Cut, Mistake::Removed, Mistake::Restored];
+    (false, stage.setting("accident", [false, true]).then(|| stage.setting("mistake", mistakes)))
 }
 
 /// Sets up the test of servers that have the settings of [`draw_plan`], with its faults and its operators.
