@@ -1,10 +1,10 @@
-//! A server that restarts without its data directory never acts as its former self.
+//! A server that restarts without its data directory, or with a part of it, never acts as its former self.
 
 use std::fs;
 
 use tempfile::TempDir;
 
-use crate::processes::{Finished, Process, free_address, until};
+use crate::processes::{Finished, Process, Server, free_address, until};
 
 const REFUSAL: &str = "has no data, but this server is a member";
 
@@ -92,6 +92,60 @@ fn a_founder_without_its_directory_loses_nothing_and_can_be_replaced() {
     servers.client("read").code(0).stdout("first\nsecond\nthird\n");
 }
 
+/// The steps of the replacement are those that the server prints.
+#[test]
+fn a_server_with_a_part_of_its_log_loses_nothing_and_can_be_replaced() {
+    let servers = Servers::new(3);
+    let [one, two, three] = [1, 2, 3].map(|id| servers.start(id, ""));
+    servers.client("append first").code(0);
+    servers.wait_until_all_run();
+    three.kill_9();
+    servers.client("append second").code(0);
+    [one, two].into_iter().for_each(Process::kill_9);
+    let log = servers.folder.path().join("d2/log-00000000000000000001");
+    let whole = fs::read(&log).unwrap();
+    let mut flipped = whole.clone();
+    flipped[whole.len() / 2] ^= 1;
+    let mut advice = String::new();
+    for damaged in [&[][..], &whole[..whole.len() / 2], &whole[..whole.len() - 1], &flipped] {
+        fs::write(&log, damaged).unwrap();
+        let server = servers.start(2, "");
+        advice =
+            until("the advice", || Some(server.err()).filter(|text| text.contains("members promote 2\n")));
+        server.wait().code(64).stderr("had been synced").stderr("Do not restore a backup");
+    }
+
+    let [one, _three] = [1, 3].map(|id| servers.start(id, ""));
+    let mut replacement = None;
+    for step in advice.lines().filter_map(|line| line.strip_prefix("    ")) {
+        if let Some(line) = step.strip_prefix("stormglass ") {
+            until(line, || {
+                (Process::start(servers.folder.path(), line).wait().code == Some(0)).then_some(())
+            });
+        } else {
+            servers.rename("d2", "damaged");
+            replacement = Some(servers.start(2, "--join"));
+        }
+    }
+    assert!(replacement.is_some(), "{advice}");
+    one.kill_9();
+    servers.client("read").code(0).stdout("first\nsecond\n");
+}
+
+#[test]
+fn a_single_server_refuses_a_log_that_was_emptied_or_deleted() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::start(folder.path(), "--data data");
+    server.client("put colour blue").wait().code(0);
+    drop(server);
+    let start =
+        || Process::start(folder.path(), &format!("serve kv --listen {} --data data", free_address()));
+    fs::write(folder.path().join("data/log"), []).unwrap();
+    start().wait().code(64).stderr("data/log: only 0 bytes are intact").stderr("Keep this server stopped");
+    fs::remove_file(folder.path().join("data/log")).unwrap();
+    start().wait().code(64).stderr("data/log: the file is missing");
+}
+
 #[test]
 fn a_single_founder_does_not_found_its_cluster_again() {
     let servers = Servers::new(2);
@@ -175,5 +229,42 @@ fn a_group_of_one_server_does_not_serve_its_shards_as_empty() {
     empty.wait().code(64).stderr(REFUSAL);
     fs::rename(folder.path().join("unmounted"), folder.path().join("g")).unwrap();
     let _group = group();
+    client("get colour").code(0).stdout("blue");
+}
+
+#[test]
+fn groups_do_not_follow_a_controller_that_has_lost_its_directory() {
+    let folder = tempfile::tempdir().unwrap();
+    let [controller, first, second] = [(); 3].map(|()| free_address());
+    let start = |line: String| Process::start(folder.path(), &line);
+    let start_controller =
+        |data: &str| start(format!("serve shardkv controller --id 1 --peers 1={controller} --data {data}"));
+    let group = |gid: u64, address: &str| {
+        start(format!(
+            "serve shardkv group --gid {gid} --id 1 --peers 1={address} --controller {controller} --data g{gid}"
+        ))
+    };
+    let client =
+        |line: &str| start(format!("client shardkv --controller {controller} --timeout 30s {line}")).wait();
+    let (own, one) = (start_controller("m"), group(1, &first));
+    client(&format!("join 1={first}")).code(0);
+    client("put colour blue").code(0);
+    own.kill_9();
+    start_controller("empty").wait().code(64).stderr("this controller is new, but group 1 has followed one");
+
+    // While the group is down, nothing stops another controller. Even its first configuration is the same.
+    one.kill_9();
+    let stranger = start_controller("other");
+    client(&format!("join --unchecked 1={first}")).code(0);
+    client(&format!("join --unchecked 2={second}")).code(0);
+    let one = group(1, &first);
+    until("a group that refuses", || {
+        one.err().contains("group 1 does not follow the controller").then_some(())
+    });
+    stranger.kill_9();
+    let _own = start_controller("m");
+    for key in 0..10 {
+        client(&format!("put k{key} kept")).code(0);
+    }
     client("get colour").code(0).stdout("blue");
 }

@@ -283,6 +283,30 @@ pub struct Query {
     pub num: Option<Num>,
 }
 
+/// The identity of a replicated controller: the random tokens with which its servers were founded. It is empty for a
+/// controller that is older than these tokens.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ControllerId(pub Vec<u64>);
+
+impl ControllerId {
+    /// Returns whether both belong to one controller. One common token is enough, because a server that loses its
+    /// directory during the founding draws another, which only some founders may see.
+    pub fn is_same(&self, other: &ControllerId) -> bool {
+        self == other || self.0.iter().any(|token| other.0.contains(token))
+    }
+}
+
+/// A group's request for its next configuration. The answer is that of a [`Query`], with the controller's identity.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Poll {
+    /// The group.
+    pub gid: Gid,
+    /// The number of the configuration.
+    pub num: Num,
+    /// The controller that the group has followed so far.
+    pub follows: Option<ControllerId>,
+}
+
 // A type alias of a unit struct could not be used as a value.
 #[doc(hidden)]
 pub use self::Identify as Who;

@@ -270,6 +270,11 @@ known_bugs! {
         /// Needs: one group elects a leader while another is down, and both are to receive shards.
         HandsOverInRounds = "hands-over-in-rounds",
             breaks "live", caught_by "shardkv/silent_group";
+
+        /// Assumption: whatever answers at the controller's address is the controller.
+        /// Needs: the controller restarts without its directory, and groups are joined again.
+        FollowsAnyController = "follows-any-controller",
+            breaks "K5 configurations_are_followed", caught_by "shardkv/swarm";
     } harmless {
         /// A freeze of a shard that was deleted is answered with an empty shard. The receiver has installed
         /// the real one already, and ignores it.

@@ -58,12 +58,21 @@ impl Config {
             }
         }
         next.num += 1;
-        for (origin, served) in next.origins.iter_mut().zip(&self.shards) {
-            if *served != 0 {
-                *origin = *served;
-            }
-        }
+        next.origins = self.holders().collect();
         Ok(next)
+    }
+
+    /// Returns, for each shard, the group that has its content once this configuration is carried out.
+    fn holders(&self) -> impl Iterator<Item = Gid> {
+        self.shards
+            .iter()
+            .zip(&self.origins)
+            .map(|(&served, &origin)| if served == 0 { origin } else { served })
+    }
+
+    /// Returns whether `next` follows this configuration, and expects each shard where this one has left it.
+    pub fn leads_to(&self, next: &Config) -> bool {
+        next.num == self.num + 1 && self.holders().eq(next.origins.iter().copied())
     }
 
     /// Returns the shards that change their group between this configuration and `next`: the shard, the group

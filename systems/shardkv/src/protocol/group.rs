@@ -12,8 +12,8 @@ use super::content::{Limits, Outcome};
 use super::moves::unchanged;
 use crate::bugs::{self, Bug, Bugs};
 use crate::message::{
-    Config, Content, Delete, Freeze, Get, GetReply, Gid, Install, NotServed, Num, Part, Received, RequestId,
-    Shard, StepResult, Version, Write, WriteReply,
+    Config, Content, ControllerId, Delete, Freeze, Get, GetReply, Gid, Install, NotServed, Num, Part,
+    Received, RequestId, Shard, StepResult, Version, Write, WriteReply,
 };
 
 /// A command in a group's log.
@@ -31,6 +31,8 @@ pub enum Command {
     Delete(Delete),
     /// Adopts the next configuration (only in groups that follow a controller).
     Adopt(Config),
+    /// Binds the group to a controller, unless it already has one.
+    Follow(ControllerId),
 }
 
 /// What a group has of a shard.
@@ -86,6 +88,8 @@ pub enum Answer {
     Delete(StepResult<()>),
     /// To [`Command::Adopt`]: whether the group has adopted the configuration.
     Adopt(bool),
+    /// To [`Command::Follow`]: whether that is the group's controller.
+    Follow(bool),
 }
 
 /// One effect of a command, for the observer.
@@ -181,6 +185,8 @@ pub struct Group {
     /// The configuration that the group follows; number 0 if it follows none, because controllers move its
     /// shards.
     pub(crate) config: Config,
+    /// The only controller from which the group takes configurations.
+    pub(crate) controller: Option<ControllerId>,
     pub(super) limits: Limits,
     pub(crate) bugs: Bugs,
 }
@@ -189,7 +195,7 @@ impl Group {
     /// Creates a group without shards.
     pub fn new(gid: Gid, shards: usize, limits: Limits, bugs: Bugs) -> Self {
         let (slots, limits) = (vec![Slot::new(0, Phase::Absent); shards], bugs::limits(bugs, limits));
-        Group { gid, slots, config: Config::empty(shards), limits, bugs }
+        Group { gid, slots, config: Config::empty(shards), controller: None, limits, bugs }
     }
 
     /// Creates the first group, which serves all shards since configuration 1.
@@ -235,6 +241,10 @@ impl Group {
             Command::Install(install) => self.install(&install),
             Command::Delete(delete) => self.delete(&delete),
             Command::Adopt(config) => self.adopt(config),
+            Command::Follow(id) => {
+                let is_own = self.controller.get_or_insert_with(|| id.clone()).is_same(&id);
+                unchanged(Answer::Follow(is_own))
+            }
         }
     }
 
@@ -289,7 +299,7 @@ impl Group {
     /// Returns a hash of the whole state, including what a snapshot may lack.
     pub fn digest(&self) -> u64 {
         let mut hasher = FxHasher::default();
-        (&self.slots, &self.config).hash(&mut hasher);
+        (&self.slots, &self.config, &self.controller).hash(&mut hasher);
         hasher.finish()
     }
 

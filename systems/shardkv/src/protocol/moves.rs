@@ -18,7 +18,9 @@ use stormglass_base::rsm::decode;
 
 use super::group::{Answer, Arriving, Effect, Effects, Group, Phase, Slot};
 use crate::bugs::{self, Bug, Bugs};
-use crate::message::{Config, Content, Delete, Freeze, Gid, Install, Num, Part, Received, Shard, StepResult};
+use crate::message::{
+    Config, Content, ControllerId, Delete, Freeze, Gid, Install, Num, Part, Received, Shard, StepResult,
+};
 
 /// A frozen shard that this group has to send to another one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +43,8 @@ pub struct Progress {
     pub settled: bool,
     /// The shards that the group has to send.
     pub outgoing: Vec<Outgoing>,
+    /// The controller to which the group is bound.
+    pub controller: Option<ControllerId>,
 }
 
 impl Group {
@@ -53,7 +57,8 @@ impl Group {
             Some(Outgoing { shard, num: slot.num, to: to.clone() })
         };
         let outgoing = self.slots.iter().enumerate().filter_map(outgoing).collect();
-        Progress { num: self.config.num, settled: self.is_settled(), outgoing }
+        let controller = self.controller.clone();
+        Progress { num: self.config.num, settled: self.is_settled(), outgoing, controller }
     }
 
     /// Returns a part of a shard that is frozen for configuration `num`.

@@ -11,8 +11,8 @@ use stormglass_raft::server::{ProposalQueue, StateMachine};
 use stormglass_sim::net::rpc::Server;
 
 use super::ControllerConfig;
-use crate::bugs::Bugs;
-use crate::message::{ChangeConfig, ConfigChange, InvalidChange, Query};
+use crate::bugs::{Bug, Bugs};
+use crate::message::{ChangeConfig, Config, ConfigChange, ControllerId, InvalidChange, Poll, Query};
 use crate::protocol::Controller;
 use crate::spec::{Observation, Probe};
 
@@ -62,9 +62,11 @@ pub(super) fn config(
     peers: BTreeMap<ServerId, String>,
 ) -> raft::server::Config<ControllerMachine> {
     let (addresses, config, salt) = (Rc::new(peers.clone()), controller.clone(), protocol.id);
+    let bugs = controller.bugs;
     let serve = Rc::new(move |server: &mut Server, raft: &ProposalQueue| {
         let handler = RequestHandler::new(raft, &addresses);
         serve_changes(server, handler.clone());
+        serve_polls(server, handler.clone(), raft, bugs);
         // A configuration never changes. An outdated leader may miss a new one, but cannot return a wrong one.
         handler.serve(server, |query: Query| {
             let proof = if query.num.is_some() { ReadProof::Lease } else { ReadProof::Quorum };
@@ -78,6 +80,37 @@ pub(super) fn config(
         probe: config.probe.clone(),
     };
     raft::server::Config { serve, cluster: CLUSTER, ..raft::server::Config::new(protocol, peers, machine) }
+}
+
+/// Answers [`Poll`]. A controller without any configuration stops if the group remembers another one: it has then lost
+/// its directory. One that has configurations continues, so that a group with a wrong address cannot stop it.
+fn serve_polls(
+    server: &mut Server,
+    handler: RequestHandler<ProposalQueue>,
+    raft: &ProposalQueue,
+    bugs: Bugs,
+) {
+    let raft = raft.clone();
+    server.on_maybe(move |_, Poll { gid, num, follows }| {
+        let (handler, raft) = (handler.clone(), raft.clone());
+        async move {
+            let route = Route::Read(encode(&Query { num: Some(num) }), ReadProof::Lease);
+            let config: Config = match handler.answer(route).await {
+                Reply::Done(config) => config,
+                Reply::Elsewhere(leader) => return Some(Reply::Elsewhere(leader)),
+                Reply::Refused => return Some(Reply::Refused),
+                Reply::Unknown => return Some(Reply::Unknown),
+            };
+            let id = ControllerId(raft.roster()?.into_values().collect());
+            let is_stranger = follows.is_some_and(|known| !known.is_same(&id));
+            if is_stranger && config.num == 0 && !bugs.has(Bug::FollowsAnyController) {
+                raft.condemn(format!(
+                    "this controller is new, but group {gid} has followed one with another directory at this address"
+                ));
+            }
+            Some(Reply::Done((id, config)))
+        }
+    });
 }
 
 /// Answers [`ChangeConfig`]. The join of a group without servers is refused, because the groups that have to

@@ -32,6 +32,8 @@ pub(crate) enum GroupQuery {
     Serves(Shard),
     /// Reads a part of a shard that the group serves, for a planted bug. The last field is the offset of the part.
     Serving(Shard, u64),
+    /// Reads the configuration that the group has adopted last.
+    Config,
 }
 
 /// The state machine of a group's server.
@@ -77,7 +79,7 @@ impl StateMachine for GroupMachine {
             Answer::Freeze(answer) => encode(&answer),
             Answer::Install(answer) => encode(&answer),
             Answer::Delete(answer) => encode(&answer),
-            Answer::Adopt(answer) => encode(&answer),
+            Answer::Adopt(answer) | Answer::Follow(answer) => encode(&answer),
         }
     }
 
@@ -90,20 +92,23 @@ impl StateMachine for GroupMachine {
             Ok(GroupQuery::Serving(shard, from)) => {
                 encode(&self.group.serving(shard).map(|content| self.group.part(content, from)))
             }
+            Ok(GroupQuery::Config) => encode(&self.group.config),
             Err(_) => Vec::new(),
         }
     }
 
     fn snapshot(&self) -> Vec<u8> {
         self.observe_state();
-        let mut snapshot = encode(&(self.applied, self.group.save()));
+        let mut snapshot = encode(&(self.applied, self.group.save(), &self.group.controller));
         snapshot.extend(&self.kept);
         snapshot
     }
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
-        let (applied, state) = decode(snapshot)?;
-        self.applied = applied;
+        // Format 1 ends before the controller.
+        let format_1 = |_| decode(snapshot).map(|(applied, state)| (applied, state, None));
+        let (applied, state, controller) = decode(snapshot).or_else(format_1)?;
+        (self.applied, self.group.controller) = (applied, controller);
         self.group.load(state);
         self.observe_state();
         Ok(())

@@ -22,8 +22,8 @@ use stormglass_raft::protocol::ReadProof;
 
 use crate::bugs::Bugs;
 use crate::message::{
-    ChangeConfig, Config, Delete, Freeze, Get, GetReply, Gid, Identify, Identity, Install, InvalidChange,
-    Num, Part, Query, Received, StepResult, Write, WriteReply,
+    ChangeConfig, Config, ControllerId, Delete, Freeze, Get, GetReply, Gid, Identify, Identity, Install,
+    InvalidChange, Num, Part, Poll, Query, Received, StepResult, Write, WriteReply,
 };
 use crate::protocol::Limits;
 use crate::spec::Probe;
@@ -40,6 +40,7 @@ requests! {
     Delete -> Reply<StepResult<()>>;
     ChangeConfig -> Reply<Result<Num, InvalidChange>>, as "Decree";
     Query -> Reply<Config>;
+    Poll -> Reply<(ControllerId, Config)>;
     Identify -> Identity, as "Who";
 }
 

@@ -23,7 +23,7 @@ use stormglass_sim::{reachable, sometimes};
 use super::group::GroupQuery;
 use super::{Error, GroupConfig};
 use crate::bugs::{self, Bug};
-use crate::message::{Config, Delete, Install, Num, Part, Query, Received, Shard, StepResult};
+use crate::message::{Config, ControllerId, Delete, Install, Num, Part, Poll, Received, Shard, StepResult};
 use crate::protocol::{Command, Outgoing, Progress};
 
 /// Follows the controller. Returns only if the controller's number of shards is another one, and never in a
@@ -33,8 +33,8 @@ pub(super) async fn follow(group: GroupConfig, raft: ProposalQueue) -> Error {
         return std::future::pending().await;
     }
     let mut controller = Client::new(group.controller.clone());
-    let mover =
-        Rc::new(Mover { group, raft, in_progress: RefCell::default(), silent_since: Cell::default() });
+    let (in_progress, silent_since, has_met_stranger) = Default::default();
+    let mover = Rc::new(Mover { group, raft, in_progress, silent_since, has_met_stranger });
     let mut moves = JoinSet::new();
     loop {
         match mover.round(&mut controller, &mut moves).await {
@@ -52,6 +52,8 @@ struct Mover {
     in_progress: RefCell<BTreeSet<(Shard, Num)>>,
     /// When the controller stopped answering, and whether that was logged.
     silent_since: Cell<Option<(Instant, bool)>>,
+    /// Whether the last answer was from another controller, which has then been logged.
+    has_met_stranger: Cell<bool>,
 }
 
 /// The time after which a controller that does not answer is logged.
@@ -69,15 +71,50 @@ impl Mover {
         if !progress.settled && !self.group.bugs.has(Bug::AdoptsBeforeSettled) {
             return Ok(false);
         }
-        let query = Query { num: Some(progress.num + 1) };
-        let outcome = controller.call(&query, self.group.patience).await;
+        let poll = Poll { gid: self.group.gid, num: progress.num + 1, follows: progress.controller };
+        let outcome = controller.call(&poll, self.group.patience).await;
         self.log_silence(matches!(outcome, CallOutcome::Done(_)));
-        let CallOutcome::Done(config) = outcome else { return Ok(false) };
+        let CallOutcome::Done((id, config)) = outcome else { return Ok(false) };
         let (ours, theirs) = (self.group.shards, config.shards.len());
         if ours != theirs {
             return Err(Error::Shards { ours, theirs });
         }
-        Ok(config.num == progress.num + 1 && self.adopt(config).await)
+        let Some(is_own) = self.is_own_controller(&poll, id, &config).await else { return Ok(false) };
+        if !self.has_met_stranger.replace(!is_own) && !is_own {
+            tracing::warn!(
+                "group {} does not follow the controller at {} (--controller), which lacks its configuration {}: start \
+                 the controller with the directory that it had",
+                poll.gid,
+                self.group.controller.join(","),
+                progress.num
+            );
+        }
+        Ok(is_own && config.num == poll.num && self.adopt(config).await)
+    }
+
+    /// Returns whether the answer to a poll is from the group's own controller, with its history intact. The group binds
+    /// itself to the first controller that has a configuration. Returns `None` if this server no longer leads.
+    async fn is_own_controller(&self, poll: &Poll, id: ControllerId, answer: &Config) -> Option<bool> {
+        if self.group.bugs.has(Bug::FollowsAnyController) {
+            return Some(true);
+        }
+        let is_known = poll.follows.as_ref().map(|known| known.is_same(&id));
+        if is_known == Some(false) {
+            return Some(false);
+        }
+        // This is the usual answer, and needs no further read.
+        if answer.num + 1 == poll.num && (is_known.is_some() || answer.num == 0) {
+            return Some(true);
+        }
+        // An old copy of the controller's directory has the right identity, but may have continued in another way.
+        let own = self.query::<Config>(&GroupQuery::Config).await?;
+        if own != *answer && !own.leads_to(answer) {
+            return Some(false);
+        }
+        match is_known {
+            Some(_) => Some(true),
+            None => decode(&self.raft.submit(encode(&Command::Follow(id))).await.ok()?).ok(),
+        }
     }
 
     /// Starts to send the shards that other groups are to serve.

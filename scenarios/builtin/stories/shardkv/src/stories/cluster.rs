@@ -29,6 +29,7 @@ use stormglass_sim::{NodeId, World};
 
 use super::client::Client;
 use super::plan::{Design, Plan, RaftOperator, members};
+use super::unmounted::Unmounted;
 
 /// A server, in all its incarnations.
 #[derive(Clone)]
@@ -65,6 +66,7 @@ impl Cluster {
         let (world, bugs) = (stage.world(), kit::planted_bugs::<Bug>(stage));
         let probe = Probe::new(move || world.now());
         let configs = kv::spec::Probe::new(move || world.now());
+        let plan = Rc::new(plan);
         let mut store = None;
         let mut controllers: Vec<Member> = Vec::new();
         match plan.design {
@@ -72,9 +74,11 @@ impl Cluster {
                 let controller =
                     ControllerConfig { bugs, probe: probe.clone(), ..ControllerConfig::new(plan.shards) };
                 let operator = RaftOperator::new(stage, &plan);
+                let unmounted = Unmounted::new(stage, &plan, &controller);
+                let run = move |server| unmounted.clone().run(server);
                 controllers = members("m", servers, |id, peers| {
                     let server = plan.dress(controller.server(plan.protocol(id), peers));
-                    (server.door.clone(), operator.start(&format!("m{id}"), server, raft::server::run))
+                    (server.door.clone(), operator.start(&format!("m{id}"), server, run.clone()))
                 });
             }
             Design::Store => {
@@ -92,7 +96,7 @@ impl Cluster {
             world,
             probe,
             bugs,
-            plan: Rc::new(plan),
+            plan,
             groups: Rc::default(),
             controllers: controllers.into(),
             store,
@@ -145,7 +149,7 @@ impl Cluster {
 
     /// Returns the addresses of a group's servers.
     pub(super) fn addresses(&self, gid: Gid) -> Vec<String> {
-        (1..=self.plan.size(gid)).map(|id| format!("g{gid}s{id}:7000")).collect()
+        self.plan.addresses(gid)
     }
 
     /// Returns groups with the addresses of their servers, as a join needs them.

@@ -185,7 +185,7 @@ async fn laggards(stage: Stage) {
         };
         admin.join(&[old]).await;
         admin.completes().await;
-        let deaf = world.rule(Rule::new(Fate::Drop).kind("Query reply").to(node(new)));
+        let deaf = world.rule(Rule::new(Fate::Drop).kind("Poll reply").to(node(new)));
         admin.join(&[new]).await;
         admin.client.set_to("k", &"v".repeat(800)).await;
         let whole = encode(&Reply::Done(StepResult::Done(Received::Whole)));

@@ -31,6 +31,7 @@ mod setups;
 mod sizes;
 mod steps;
 mod swarm;
+mod unmounted;
 
 use stormglass_harness::Story;
 

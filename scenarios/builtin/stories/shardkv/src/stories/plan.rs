@@ -13,7 +13,7 @@ use stormglass_raft::storage;
 use stormglass_shardkv::message::Gid;
 use stormglass_shardkv::protocol::{LeaseConfig, Limits};
 use stormglass_sim::NodeId;
-use stormglass_stories_raft::{Replacements, with_small_limits};
+use stormglass_stories_raft::{Accident, Mistake, Replacements, with_small_limits};
 
 use super::cluster::{Member, REPLY};
 
@@ -50,6 +50,10 @@ pub(super) struct Plan {
     pub(super) is_store_durable: bool,
     /// Whether servers may lose their disks, after which an operator replaces them.
     pub(super) has_wipes: bool,
+    /// What an operator may do to the log of one server of each group, and of the controller.
+    pub(super) mistake: Option<Mistake>,
+    /// Whether the controller, if it is one server, may restart once without its directory.
+    pub(super) is_controller_unmounted: bool,
 }
 
 impl Plan {
@@ -74,6 +78,8 @@ impl Plan {
             lease: None,
             is_store_durable: false,
             has_wipes: false,
+            mistake: None,
+            is_controller_unmounted: false,
         }
     }
 
@@ -95,6 +101,15 @@ impl Plan {
         if self.single == Some(gid) { 1 } else { self.members }
     }
 
+    /// Returns the addresses of a group's servers.
+    pub(super) fn addresses(&self, gid: Gid) -> Vec<String> {
+        (1..=self.size(gid)).map(|id| format!("g{gid}s{id}:7000")).collect()
+    }
+
+    fn loses_data(&self) -> bool {
+        self.has_wipes || self.mistake.is_some()
+    }
+
     /// Returns the Raft configuration of server `id` of a group or of the controller.
     pub(super) fn protocol(&self, id: ServerId) -> protocol::Config {
         protocol::Config {
@@ -110,7 +125,7 @@ impl Plan {
             snapshots: SnapshotPolicy { entries: self.snapshots, bytes: None },
             storage: storage::Config { segment: 4096, ..storage::Config::default() },
             patience: self.heartbeat * 3,
-            trusts_empty_directory: !self.has_wipes,
+            trusts_empty_directory: !self.loses_data(),
             ..server
         }
     }
@@ -120,14 +135,15 @@ impl Plan {
 pub(super) struct RaftOperator {
     stage: Stage,
     replacements: Replacements,
-    /// Raft's own observer is only worth its cost where a server may lose its disk.
+    /// Raft's own observer is only worth its cost where a server may lose data.
     probe: Probe,
 }
 
 impl RaftOperator {
     pub(super) fn new(stage: &Stage, plan: &Plan) -> RaftOperator {
-        let probe = if plan.has_wipes { kit::observer(stage) } else { Probe::disabled() };
-        RaftOperator { stage: stage.clone(), replacements: Replacements::default(), probe }
+        let probe = if plan.loses_data() { kit::observer(stage) } else { Probe::disabled() };
+        let replacements = Replacements::new(plan.mistake.map(|mistake| Accident::new(stage, mistake)));
+        RaftOperator { stage: stage.clone(), replacements, probe }
     }
 
     /// Starts a node on which `run` runs a server.

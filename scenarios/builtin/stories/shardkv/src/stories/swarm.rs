@@ -10,12 +10,15 @@ use stormglass_harness::{Stage, Story};
 use stormglass_raft::protocol::ReadProof;
 use stormglass_shardkv::message::ConfigChange;
 use stormglass_shardkv::protocol::LeaseConfig;
+use stormglass_sim::time::sleep;
+use stormglass_stories_raft::draw_losses;
 use stormglass_stories_raft::generic::{self, Transient};
 
 use super::admin::{Admin, millis};
 use super::cluster::{Cluster, prompt};
 use super::generic::Client;
 use super::plan::Plan;
+use super::unmounted::MOUNTED_AFTER;
 
 pub(super) fn stories() -> [Story; 2] {
     let claim = "The store is linearizable under faults and changes of the configuration";
@@ -60,6 +63,9 @@ async fn swarm(stage: &Stage, controllers_compete: bool) {
     if controllers_compete {
         servers.inherit();
     } else {
+        if servers.plan.is_controller_unmounted {
+            sleep(MOUNTED_AFTER).await;
+        }
         servers.script("admin", async |client| Admin::new(client).settles().await);
     }
     servers.finish(millis(60_000)).await;
@@ -70,7 +76,11 @@ fn draw_plan(stage: &Stage, controllers_compete: bool) -> Plan {
     let mut plan = usual.members(stage.setting("servers per group", [1, 1, 1, 1, 1, 3]));
     plan.is_store_durable = true;
     // The store in which controllers compete is one server, which cannot survive the loss of its disk.
-    plan.has_wipes = plan.members == 3 && !controllers_compete && stage.setting("wipes", [false, true, true]);
+    match plan.members {
+        _ if controllers_compete => {}
+        1 => plan.is_controller_unmounted = stage.setting("unmounted controller", [false, false, true]),
+        _ => (plan.has_wipes, plan.mistake) = draw_losses(stage),
+    }
     plan.groups = (1..=stage.setting("groups", [2, 3])).collect();
     plan.shards = stage.setting("shards", [1, 2, 3, 6]);
     plan.snapshots = stage.setting("entries per snapshot", [None, Some(20), Some(3)]);
