@@ -109,10 +109,11 @@ fn job(files: &[String]) -> std::io::Result<Job> {
     let inputs: Vec<Input> = files
         .iter()
         .map(|path| {
+            let found = std::fs::metadata(path)?;
             Ok(Input {
                 path: path.clone(),
-                length: std::fs::metadata(path)?.len(),
-                version: 0,
+                length: found.len(),
+                version: store::version(&found),
                 copies: vec![],
             })
         })

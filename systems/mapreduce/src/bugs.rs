@@ -145,6 +145,26 @@ known_bugs! {
         /// Needs: a full disk at the store.
         WriteNotLookedAt = "write-not-looked-at",
             breaks "I2 atomic_publish", caught_by "mapreduce/disk_is_full";
+
+        /// Assumption: the output of a completed reduce task is still there at the end of the job.
+        /// Needs: an output file that is removed before then.
+        OutputNotChecked = "output-not-checked",
+            breaks "I6 done_means_published", caught_by "mapreduce/accidents";
+
+        /// Assumption: an output file of the right length has the right content.
+        /// Needs: an output file in which a byte is overwritten.
+        OutputCheckedByLength = "output-checked-by-length",
+            breaks "I1 output_is_sequential", caught_by "mapreduce/accidents";
+
+        /// Assumption: an input file that can be read to its original length has not changed.
+        /// Needs: an input file that is replaced during the job by one that is at least as long.
+        InputNotChecked = "input-not-checked",
+            breaks "I1 output_is_sequential", caught_by "mapreduce/accidents";
+
+        /// Assumption: a worker's own files hold what it has written.
+        /// Needs: a map output in which a byte is overwritten before it is fetched.
+        IntermediateNotChecked = "intermediate-not-checked",
+            breaks "I1 output_is_sequential", caught_by "mapreduce/accidents";
     }
 }
 

@@ -21,7 +21,7 @@
 //! | one attempt of each task counts | [`protocol::Coordinator`]: attempt ids | I3, I8 |
 //! | a reduce task has a part of every map task | `worker/shuffle.rs` | I4 |
 //! | a task is repeated only for a failure or a straggler | [`protocol::Coordinator`] | I5, I9 |
-//! | when the job is done, the output is complete | [`protocol::Coordinator`] | I6 |
+//! | when the job is done, the output is complete | [`protocol::Coordinator`], `coordinator/file_check.rs` | I6 |
 //! | the job ends despite failures, while some worker is alive | | live |
 //!
 //! # Beyond the paper
@@ -32,15 +32,14 @@
 //!   The paper does not mention this case. A reducer that alone cannot fetch gets another task.
 //! * Jobs may follow one another at the same address: each has its own id, which every request for its data
 //!   contains.
+//! * Files may be removed or changed. Outputs and intermediate files have checksums, and their tasks are then repeated.
+//!   An input that changes stops the job.
 //!
 //! # What is left out
 //!
 //! * Reducers fetch only after the last map task is complete; in the paper they start earlier.
 //! * The values of a key have no particular order, and there is no secondary sort.
-//! * Intermediate data has no checksum; the network must be as reliable as TCP, and disks must return what
-//!   was written.
-//! * Changes of the input during a job: appended data is ignored, and a shorter file is an error. A file that
-//!   was replaced is noticed when the job resumes, but overwritten bytes are not.
+//! * Messages have no checksum; the network must be as reliable as TCP.
 //! * Binary input: a record is a line, see [`protocol::Lines`].
 //! * Access control: any client of the coordinator's port can read the job's input and write its output.
 

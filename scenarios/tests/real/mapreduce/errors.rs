@@ -68,3 +68,24 @@ fn a_full_stderr_does_not_change_the_exit_code() {
         assert_eq!(command.status().unwrap().code(), Some(code), "{line}");
     }
 }
+
+#[test]
+fn compressed_text_and_utf_16_are_refused_by_name() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    fs::create_dir(folder.join("logs")).unwrap();
+    fs::write(folder.join("logs/app.log"), "ERROR\n").unwrap();
+    for (content, what) in [
+        (&b"\x1f\x8b\x08\0"[..], "compressed with gzip"),
+        (b"BZh91AY&SY\x01", "compressed with bzip2"),
+        (b"\xfd7zXZ\0\0", "compressed with xz"),
+        (b"\x28\xb5\x2f\xfd\x04", "compressed with zstd"),
+        (b"\xff\xfeE\0R\0", "in UTF-16"),
+        (b"\0E\0R\0\n", "in UTF-16"),
+    ] {
+        fs::write(folder.join("logs/app.log.1"), content).unwrap();
+        let said = mapreduce(folder, "grep ERROR logs --workers 1 -o out").wait().code(64);
+        said.stderr(&format!("INPUT logs/app.log.1: it is {what}"));
+    }
+    assert!(!folder.join("out").exists());
+}

@@ -22,7 +22,7 @@ fn kill_worker(folder: &Path, number: usize) -> bool {
     Command::new("kill").args(["-9", &pid.to_string()]).status().unwrap().success()
 }
 
-fn checkpoint_length(folder: &Path) -> u64 {
+pub(super) fn checkpoint_length(folder: &Path) -> u64 {
     fs::metadata(folder.join("out/.mapreduce/checkpoint")).map_or(0, |found| found.len())
 }
 
@@ -138,11 +138,11 @@ fn an_unfinished_job_is_resumed_only_by_the_same_command() {
     let written = fs::metadata(folder.join("in")).unwrap().modified().unwrap();
     fs::write(folder.join("in"), "x y\nz\n").unwrap();
     let edited = mapreduce(folder, "wc in --reduce 2 --workers 1 -o out").wait();
-    edited.code(64).stderr("with other arguments or other input");
+    edited.code(64).stderr("INPUT in: it has changed since the start of the unfinished job in out");
     fs::write(folder.join("in"), "a b\nc\n").unwrap();
     fs::File::options().append(true).open(folder.join("in")).unwrap().set_modified(written).unwrap();
     let said = mapreduce(folder, "wc in --reduce 2 --workers 1 -o out").wait().code(0);
-    said.stderr("resuming the job");
+    said.stderr("are repeated, because in may have changed").stderr("resuming the job");
     assert_eq!(output(folder, "out", 2), "a 1\nb 1\nc 1\n");
     mapreduce(folder, "wc in --reduce 2 --workers 1 -o out").wait().code(64).stderr("it is not empty");
 }

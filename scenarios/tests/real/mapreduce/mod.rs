@@ -1,6 +1,7 @@
 //! `stormglass mapreduce` with real processes. Its output is compared with that of plain loops, also while
 //! workers and the coordinator are killed.
 
+mod accidents;
 mod errors;
 mod failures;
 
@@ -51,8 +52,9 @@ fn inputs(folder: &Path, files: usize, lines: usize, seed: u64) -> Vec<(String, 
 }
 
 fn words(content: &[u8]) -> impl Iterator<Item = String> {
-    let runs = content.split(|byte| !byte.is_ascii_alphabetic()).filter(|word| !word.is_empty());
-    runs.map(|word| String::from_utf8(word.to_vec()).unwrap())
+    let runs =
+        content.utf8_chunks().flat_map(|chunk| chunk.valid().split(|letter: char| !letter.is_alphabetic()));
+    runs.filter(|word| !word.is_empty()).map(str::to_owned)
 }
 
 /// Returns the expected output of `wc`, as sorted lines.
@@ -142,6 +144,15 @@ fn small_files_share_tasks_and_keep_their_names() {
         serde_json::from_str(&mapreduce(folder, &line).wait().code(0).out).unwrap();
     assert!((8..=16).contains(&report["maps"].as_u64().unwrap()), "{report}");
     assert_eq!(output(folder, "out", 2), index(&files));
+}
+
+#[test]
+fn a_split_may_end_inside_a_letter() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    fs::write(folder.join("in"), "Über café\nмир мир\n世界").unwrap();
+    mapreduce(folder, "wc in --split 1 --reduce 1 --workers 1 -o out").wait().code(0);
+    assert_eq!(output(folder, "out", 1), "café 1\nÜber 1\nмир 2\n世界 1\n");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //!
 //! Beside this file are its data directories, and the expected contents as its clients printed them.
 
+mod jobs;
 mod refused;
 mod systems;
 
@@ -10,14 +11,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use stormglass::sim::real;
-use stormglass_systems::frames;
-use stormglass_systems::mapreduce::protocol::LogRecord;
 use stormglass_systems::retry::Retry;
-use stormglass_systems::rsm::{decode, encode};
 use stormglass_systems::shardkv::client::{Clerk, Config as ClerkConfig, ControllerClient, Directory};
 
 use crate::cluster::Cluster;
-use crate::processes::{Process, Server, free_address, until};
+use crate::processes::{Process, Server, free_address};
 
 fn sample(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/real/released").join(name)
@@ -117,53 +115,4 @@ fn configuration_and_shards_of_shardkv_are_read() {
     .unwrap();
     assert_eq!((config.num, config.shards), (2, [[100; 5], [101; 5]].concat()));
     assert_eq!(found, expected);
-}
-
-/// A checkpoint names its job by a hash that depends on the input's inode. The test replaces it by that of its own input.
-#[test]
-fn a_job_of_mapreduce_is_resumed() {
-    let folder = tempfile::tempdir().unwrap();
-    copy("mapreduce", folder.path());
-    let job = "mapreduce wc in --reduce 12 --split 300 --dead-after 1s -o out";
-    let checkpoint = folder.path().join("out/.mapreduce/checkpoint");
-    let waiting = Process::start(folder.path(), &format!("{job} --workers 0 --listen {}", free_address()));
-    let fingerprint = until("a checkpoint", || started(&fs::read(&checkpoint).ok()?));
-    waiting.interrupt();
-    waiting.wait().code(1);
-
-    let mut records = Vec::new();
-    for payload in frames::decode(&fs::read(folder.path().join("checkpoint")).unwrap()).unwrap().payloads {
-        let mut record: LogRecord = decode(payload).unwrap();
-        match &mut record {
-            LogRecord::Started { job, .. } => *job = fingerprint,
-            // Other workers try to fetch its output until it is declared dead.
-            LogRecord::Joined { address, .. } => *address = free_address(),
-            _ => {}
-        }
-        let at = records.len() as u64;
-        frames::encode(&mut records, at, 0, &encode(&record)).unwrap();
-    }
-    fs::write(&checkpoint, records).unwrap();
-    for reduce in 0..4 {
-        let name = format!("mr-out-{reduce}");
-        fs::rename(folder.path().join(&name), folder.path().join("out").join(&name)).unwrap();
-    }
-    let output = Process::start(folder.path(), &format!("{job} --workers 1")).wait().code(0);
-    output.stderr("resuming the job in out").stdout("1 worker lost");
-    let mut lines: Vec<String> = Vec::new();
-    for reduce in 0..12 {
-        let text = fs::read_to_string(folder.path().join(format!("out/mr-out-{reduce}"))).unwrap();
-        lines.extend(text.lines().map(|line| format!("{line}\n")));
-    }
-    lines.sort();
-    assert_eq!(lines.concat(), fs::read_to_string(sample("mapreduce.expected")).unwrap());
-}
-
-/// Returns the hash of the job for which a checkpoint was made.
-fn started(checkpoint: &[u8]) -> Option<u64> {
-    let first = *frames::decode(checkpoint).ok()?.payloads.first()?;
-    match decode(first).ok()? {
-        LogRecord::Started { job, .. } => Some(job),
-        _ => None,
-    }
 }

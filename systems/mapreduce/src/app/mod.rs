@@ -30,9 +30,11 @@ mod grep;
 mod indexer;
 mod sort;
 mod word_count;
+mod words;
 
 use std::rc::Rc;
 
+use self::words::words;
 use crate::message::Bytes;
 use crate::protocol::hash;
 
@@ -94,7 +96,7 @@ pub type Find = fn(&str, &[Bytes]) -> Result<Rc<dyn Application>, String>;
 
 /// The names and descriptions of the built-in applications.
 pub const BUILT_IN: [(&str, &str); 4] = [
-    ("wc", "counts words: runs of ASCII letters"),
+    ("wc", "counts words: runs of Unicode letters"),
     ("indexer", "lists for every word the files that contain it"),
     ("grep", "finds the lines that contain a text"),
     ("sort", "sorts all lines by their bytes, across the output files"),
@@ -116,28 +118,6 @@ pub fn built_in(name: &str, args: &[Bytes]) -> Result<Rc<dyn Application>, Strin
             let names: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).collect();
             Err(format!("no application is called `{name}`; the built-in ones are: {}", names.join(", ")))
         }
-    }
-}
-
-/// Calls `each` with every word of a line. A word is a sequence of ASCII letters, as with `tr -cs A-Za-z
-/// '\n'`.
-#[inline]
-fn words(line: &[u8], mut each: impl FnMut(&[u8])) {
-    let mut start = 0;
-    let mut inside = false;
-    for (at, byte) in line.iter().enumerate() {
-        let letter = byte.is_ascii_alphabetic();
-        if letter != inside {
-            if inside {
-                each(&line[start..at]);
-            } else {
-                start = at;
-            }
-            inside = letter;
-        }
-    }
-    if inside {
-        each(&line[start..]);
     }
 }
 
@@ -180,7 +160,11 @@ mod tests {
             found
         };
         assert_eq!(found(b"It's 4 o'clock"), ["It", "s", "o", "clock"]);
-        assert_eq!(found("“Über”, caf\u{e9}!".as_bytes()), ["ber", "caf"]);
+        assert_eq!(found("“Über”, caf\u{e9}!".as_bytes()), ["Über", "café"]);
+        assert_eq!(found("мир—世界 Ⅻ½٣🙂𐐷".as_bytes()), ["мир", "世界", "𐐷"]);
+        // As in the labs, a combining accent is no letter, and neither is a byte that is not UTF-8.
+        assert_eq!(found("e\u{301}a".as_bytes()), ["e", "a"]);
+        assert_eq!(found(b"a\xffb\xc3\xa9\xd0"), ["a", "bé"]);
         assert_eq!(found(b"end"), ["end"]);
         assert_eq!(found(b"\xff\x00"), [""; 0]);
     }

@@ -29,6 +29,9 @@ pub struct Config {
     pub checkpoint: Option<PathBuf>,
     /// The store to serve at the same address, if any.
     pub store: Option<store::Config>,
+    /// The address of the store, if it is served elsewhere. A coordinator that knows no store cannot check whether
+    /// inputs and outputs have changed.
+    pub store_address: Option<String>,
     /// The interval between checks for dead workers. [`Policy::look_every`] is used if it is shorter.
     pub tick: Duration,
     /// How long to wait, after the end of the job, for workers that do not know it yet.
@@ -50,6 +53,7 @@ impl Config {
             policy: Policy::default(),
             checkpoint: None,
             store: None,
+            store_address: None,
             tick: Duration::from_millis(250),
             linger: Duration::from_secs(3),
             report: None,

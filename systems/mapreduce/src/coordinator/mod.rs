@@ -5,13 +5,16 @@
 
 mod checkpoint;
 mod config;
+mod file_check;
 
-use std::future::ready;
+use std::future::{pending, ready};
 use std::io;
+use std::pin::pin;
 use std::time::Duration;
 
 use checkpoint::Checkpoint;
-use futures::future::LocalBoxFuture;
+use file_check::{Checked, FileCheck, StorePlace};
+use futures::future::{Either, LocalBoxFuture, select};
 use stormglass_base::storage::group_commit::{Groups, Pending, Queued, queue};
 use stormglass_sim::net::rpc::{self, Request};
 use stormglass_sim::sometimes;
@@ -84,7 +87,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<Summary, Error>> {
             }
         };
         let (policy, probe) = (config.policy.clone(), config.probe.clone());
-        let coordinator = Coordinator::new(config.job.clone(), policy, config.bugs, &records, now(start));
+        let mut coordinator = Coordinator::new(config.job.clone(), policy, config.bugs, &records, now(start));
         sometimes!(records.len() > 1, "mapreduce: a coordinator resumed from its checkpoint");
 
         let (queue, groups) = queue(QUEUE, GROUP);
@@ -99,16 +102,22 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<Summary, Error>> {
         server.on(move |_, request: ListFiles| {
             ready(if request.job == job.id { job.several_files(request.map) } else { None })
         });
+        let mut place = config.store_address.clone().map(StorePlace::At);
         if let Some(store) = config.store.clone() {
             let output = store.output.clone();
             let failed = |source| Error::Store { path: output, source };
-            store::serve(&mut server, coordinator.id(), store).await.map_err(failed)?;
+            let store = store::serve(&mut server, coordinator.id(), store).await.map_err(failed)?;
+            place = Some(StorePlace::Here(store));
+        }
+        let files = place.map(|store| FileCheck { config: &config, job: coordinator.id(), store });
+        if files.is_some() {
+            coordinator.require_check();
         }
         let mut committer =
             Committer { config: &config, coordinator, checkpoint, groups, start, probe, ended_at: None };
         committer.begin().await?;
         let ended = async {
-            let ended = committer.run().await;
+            let ended = committer.run(files.as_ref()).await;
             sleep(LAST_REPLIES).await;
             ended
         };
@@ -156,7 +165,7 @@ impl Committer<'_> {
         Ok(())
     }
 
-    async fn run(&mut self) -> Result<Summary, Error> {
+    async fn run(&mut self, files: Option<&FileCheck<'_>>) -> Result<Summary, Error> {
         let mut ticked = Duration::ZERO;
         let longest = if self.config.bugs.has(Bug::EveryGapIsOwnSleep) {
             Duration::MAX
@@ -164,10 +173,32 @@ impl Committer<'_> {
             self.config.policy.look_every()
         };
         let tick = self.config.tick.min(longest).max(Duration::from_millis(1));
+        let begin_check = |is_final| -> LocalBoxFuture<'_, Checked> {
+            match files {
+                Some(files) if is_final => Box::pin(files.check_all()),
+                Some(files) => Box::pin(files.watch_inputs()),
+                None => Box::pin(pending()),
+            }
+        };
+        // Workers are answered during a check, which may take long.
+        let (mut check, mut is_final) = (begin_check(false), false);
         loop {
-            let group = timeout(tick, self.groups.next()).await;
-            let is_idle = group.is_err();
-            self.commit(group.unwrap_or_default()).await?;
+            if self.coordinator.awaits_check() != is_final {
+                is_final = !is_final;
+                check = begin_check(is_final);
+            }
+            let next = match select(&mut check, pin!(timeout(tick, self.groups.next()))).await {
+                Either::Left((checked, _)) => Either::Left(checked),
+                Either::Right((group, _)) => Either::Right(group),
+            };
+            let is_idle = matches!(next, Either::Right(Err(_)));
+            match next {
+                Either::Left(checked) => {
+                    (check, is_final) = (begin_check(false), false);
+                    self.conclude(checked).await?;
+                }
+                Either::Right(group) => self.commit(group.unwrap_or_default()).await?,
+            }
             let time = now(self.start);
             if time.monotonic.saturating_sub(ticked) >= tick || is_idle {
                 ticked = time.monotonic;
@@ -200,6 +231,20 @@ impl Committer<'_> {
                 // Fails if the worker no longer waits.
                 _ = to.send(reply);
             }
+        }
+        Ok(())
+    }
+
+    /// Acts on the result of a check of the job's files.
+    async fn conclude(&mut self, checked: Checked) -> Result<(), Error> {
+        match checked {
+            Ok(lost) => {
+                lost.iter().for_each(|&reduce| self.probe.observe(|| Observation::FoundLost { reduce }));
+                let Effects { persist, .. } = self.coordinator.checked(now(self.start), &lost);
+                self.persist(&persist).await?;
+                self.announce(persist);
+            }
+            Err(why) => self.coordinator.stop(why),
         }
         Ok(())
     }
@@ -241,6 +286,9 @@ impl Committer<'_> {
                 }
                 LogRecord::Failed { task, attempt, .. } => {
                     stormglass_sim::state!("progress", "gives up {task}, attempt {attempt}")
+                }
+                LogRecord::OutputLost { reduce } => {
+                    stormglass_sim::state!("progress", "repeats reduce {reduce}, whose output is lost")
                 }
                 _ => {}
             }

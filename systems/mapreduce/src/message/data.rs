@@ -69,7 +69,7 @@ pub struct WriteOutput {
 }
 
 /// A request to the store to make an attempt's output the output of its task, by an atomic rename (§3.3). An
-/// existing output of the task is kept.
+/// output that another attempt has committed is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitOutput {
     /// The job.
@@ -80,4 +80,22 @@ pub struct CommitOutput {
     pub attempt: Attempt,
     /// The length of the output.
     pub length: u64,
+}
+
+/// The coordinator's question whether inputs are as they were at the start of the job. The store replies with what has
+/// happened to the first one that is not.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct CheckInputs {
+    pub(crate) job: JobId,
+    /// The index of the first of these files among the job's inputs.
+    pub(crate) first: u32,
+    /// The length and the version of each.
+    pub(crate) expected: Vec<(u64, u64)>,
+}
+
+/// The coordinator's question which outputs are missing, or differ from what was committed.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct CheckOutputs {
+    pub(crate) job: JobId,
+    pub(crate) reduces: u32,
 }

@@ -11,9 +11,10 @@ pub struct Input {
     pub path: String,
     /// The length in bytes.
     pub length: u64,
-    /// A number that changes with the content, such as the file's modification time; 0 if there is none.
+    /// The file's [version](crate::store::version) at the store. With 0, only a change of its length is noticed.
     pub version: u64,
-    /// The addresses of workers that have a copy on their own disk (§3.4), besides the store.
+    /// The addresses of workers that have a copy on their own disk (§3.4), besides the store. Copies must not
+    /// change.
     pub copies: Vec<String>,
 }
 

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::bytes::Bytes;
 pub use self::data::{Answer, CommitOutput, Fetch, Fetched, Piece, ReadInput, WriteOutput};
+pub(crate) use self::data::{CheckInputs, CheckOutputs};
 pub use self::job::{Input, JobInfo, Split};
 pub(crate) use self::job::{ListFiles, SEVERAL_FILES};
 

@@ -46,6 +46,37 @@ impl Coordinator {
             }
             LogRecord::Revoked { task, attempt } => self.revoke(*task, *attempt),
             LogRecord::Buried { worker, at_work } => self.remove_worker(*worker, *at_work),
+            LogRecord::OutputLost { reduce } => self.reopen_reduce(*reduce),
+        }
+    }
+
+    /// Makes a completed reduce task idle, and the map tasks of workers that have died since all reducers were done.
+    fn reopen_reduce(&mut self, reduce: u32) {
+        if self.reduces.is_complete() {
+            let dead = self.dead.clone();
+            self.reopen_maps(|worker| dead.contains(&worker));
+        }
+        self.reduces.reopen(reduce);
+        self.retries += 1;
+        let mut failures = 0;
+        self.reduces.update(reduce, |state| {
+            state.failures += 1;
+            failures = state.failures;
+        });
+        self.fail_job_after(Task::Reduce(reduce), failures, "its output file was removed or changed", false);
+    }
+
+    /// Makes the completed map tasks of dead workers idle.
+    fn reopen_maps(&mut self, is_dead: impl Fn(WorkerId) -> bool) {
+        if self.bugs.has(Bug::DeadMapsKept) {
+            return;
+        }
+        let is_lost = |state: &TaskState| state.winner.as_ref().is_some_and(|winner| is_dead(winner.worker));
+        let lost: Vec<u32> =
+            self.maps.all().filter(|(_, state)| is_lost(state)).map(|(map, _)| map).collect();
+        for map in lost {
+            self.maps.reopen(map);
+            self.retries += 1;
         }
     }
 
@@ -98,14 +129,8 @@ impl Coordinator {
         self.dead.insert(id);
         // The outputs that reducers could not fetch may have been this worker's.
         self.reduces.clear_avoided();
-        let is_lost = |state: &TaskState| state.winner.as_ref().is_some_and(|winner| winner.worker == id);
-        let lost: Vec<u32> =
-            self.maps.all().filter(|(_, state)| is_lost(state)).map(|(map, _)| map).collect();
-        if !self.bugs.has(Bug::DeadMapsKept) && !self.reduces.is_complete() {
-            for map in lost {
-                self.maps.reopen(map);
-                self.retries += 1;
-            }
+        if !self.reduces.is_complete() {
+            self.reopen_maps(|worker| worker == id);
         }
         for task in self.tasks_of(id) {
             let (table, number) = self.table(task);

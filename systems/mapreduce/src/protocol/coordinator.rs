@@ -45,6 +45,8 @@ pub struct Coordinator {
     pub(super) failed: Option<(String, bool)>,
     /// Whether reduce tasks could be assigned at the last request for a task.
     pub(super) reducing: bool,
+    /// Whether inputs and outputs must still be checked before the job is done.
+    is_unchecked: bool,
     pub(super) backups: u32,
     pub(super) retries: u32,
     /// The monotonic time of the last check for dead workers.
@@ -75,6 +77,7 @@ impl Coordinator {
             local,
             failed: None,
             reducing: false,
+            is_unchecked: false,
             backups: 0,
             retries: 0,
             ticked: now.monotonic,
@@ -157,7 +160,35 @@ impl Coordinator {
         if self.bugs.has(Bug::DoneAtAssignment) && self.maps.is_complete() && self.reduces.idle().is_empty() {
             return true;
         }
-        self.reduces.is_complete()
+        self.reduces.is_complete() && !self.is_unchecked
+    }
+
+    /// Keeps the job from being done until its outputs were [`checked`](Coordinator::checked). No record says that
+    /// they were, because they may change while no coordinator runs.
+    pub fn require_check(&mut self) {
+        self.is_unchecked = true;
+    }
+
+    /// Returns whether nothing is left but that check.
+    pub fn awaits_check(&self) -> bool {
+        self.is_unchecked && self.reduces.is_complete() && self.failed.is_none()
+    }
+
+    /// Repeats the reduce tasks whose outputs the check has not found intact. If there are none, the job is done.
+    pub fn checked(&mut self, now: Now, lost: &[u32]) -> Effects {
+        let (time, mut persist) = (self.time(now), Vec::new());
+        self.is_unchecked = !lost.is_empty();
+        for &reduce in lost {
+            self.record(LogRecord::OutputLost { reduce }, time, &mut persist);
+        }
+        Effects { persist, reply: None }
+    }
+
+    /// Stops the job for a reason other than its application, unless it has ended.
+    pub fn stop(&mut self, why: String) {
+        if !self.is_done() {
+            self.failed.get_or_insert((why, false));
+        }
     }
 
     /// Returns why the job has failed, if it has.

@@ -74,4 +74,9 @@ pub enum LogRecord {
         /// worker was unreachable for reducers, or was not heard since the coordinator was started.
         at_work: bool,
     },
+    /// The output of a completed reduce task was found missing or changed, so the task is repeated.
+    OutputLost {
+        /// The reduce task.
+        reduce: u32,
+    },
 }

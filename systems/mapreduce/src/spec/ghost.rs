@@ -86,6 +86,16 @@ pub enum Observation {
         /// The content; `None`: the file does not exist.
         content: Option<Vec<u8>>,
     },
+    /// The story is about to remove or change an output file.
+    Damaging {
+        /// The reduce task.
+        reduce: u32,
+    },
+    /// The coordinator is about to repeat a reduce task, because the store has not found its output intact.
+    FoundLost {
+        /// The reduce task.
+        reduce: u32,
+    },
     /// The coordinator reports that the job is done.
     JobDone {
         /// The counters of the job.
@@ -108,6 +118,8 @@ pub struct Counts {
     pub failed: u64,
     /// Completed map tasks whose output was lost with its worker.
     pub voided: u64,
+    /// Completed reduce tasks whose output was lost.
+    pub lost_outputs: u64,
     /// Workers declared dead.
     pub buried: u64,
     /// Jobs done.
@@ -136,9 +148,13 @@ pub struct Ghost {
     outputs: BTreeSet<(u32, Vec<u8>)>,
     committing: BTreeSet<u32>,
     visible: BTreeMap<u32, Vec<u8>>,
+    damaged: BTreeSet<u32>,
+    found_lost: BTreeSet<u32>,
     heard: BTreeMap<WorkerId, Duration>,
     addresses: BTreeMap<WorkerId, String>,
     buried: Vec<String>,
+    /// The workers that were dead when the coordinator started.
+    dead_at_start: BTreeSet<WorkerId>,
     counts: Counts,
     completions: u64,
 }
@@ -182,6 +198,16 @@ impl Ghost {
     /// Returns whether an attempt has committed its output.
     pub fn was_committed(&self, reduce: u32) -> bool {
         self.committing.contains(&reduce)
+    }
+
+    /// Returns whether the story has removed or changed an output file.
+    pub fn was_damaged(&self, reduce: u32) -> bool {
+        self.damaged.contains(&reduce)
+    }
+
+    /// Returns whether the store has reported the output of a task as lost.
+    pub fn was_found_lost(&self, reduce: u32) -> bool {
+        self.found_lost.contains(&reduce)
     }
 
     /// Returns whether this attempt is running.
@@ -263,6 +289,16 @@ impl Ghost {
             LogRecord::Revoked { task, attempt } => {
                 self.tasks.entry(task).or_default().running.retain(|(running, _)| *running != attempt);
             }
+            LogRecord::OutputLost { reduce } => {
+                self.counts.lost_outputs += 1;
+                for (task, known) in &mut self.tasks {
+                    // A coordinator keeps the map tasks of dead workers while no reducer needs them.
+                    known.winner.take_if(|(_, by)| match task {
+                        Task::Map(_) => self.dead_at_start.contains(by),
+                        Task::Reduce(number) => *number == reduce,
+                    });
+                }
+            }
             LogRecord::Buried { worker, .. } => {
                 self.counts.buried += 1;
                 self.buried.extend(self.addresses.get(&worker).cloned());
@@ -310,6 +346,7 @@ impl probe::Ghost for Ghost {
                     // Without a checkpoint the job begins again.
                     self.attempts.clear();
                 }
+                self.dead_at_start = memory.buried;
                 for (task, attempt, worker) in memory.winners {
                     self.tasks.entry(task).or_default().winner = Some((attempt, worker));
                 }
@@ -331,6 +368,8 @@ impl probe::Ghost for Ghost {
                 Some(content) => _ = self.visible.insert(reduce, content),
                 None => _ = self.visible.remove(&reduce),
             },
+            Observation::Damaging { reduce } => _ = self.damaged.insert(reduce),
+            Observation::FoundLost { reduce } => _ = self.found_lost.insert(reduce),
             Observation::JobDone { .. } => self.counts.done += 1,
         }
     }

@@ -51,9 +51,10 @@ pub fn output_is_sequential(past: &Ghost, seen: &Observation) -> Result<(), Stri
 }
 
 /// I2: at any moment an output file is absent or complete: it has exactly the output of one attempt. Once its
-/// task is completed, it exists.
+/// task is completed, it exists. For a file that the story has damaged, only I6 applies.
 pub fn atomic_publish(past: &Ghost, seen: &Observation) -> Result<(), String> {
     match seen {
+        Observation::Visible { reduce, .. } if past.was_damaged(*reduce) => Ok(()),
         Observation::Visible { reduce, content: Some(content) } => {
             ensure(past.was_made(*reduce, content), || {
                 let text = String::from_utf8_lossy(&content[..content.len().min(40)]);
@@ -122,13 +123,16 @@ pub fn full_shuffle(past: &Ghost, seen: &Observation) -> Result<(), String> {
 }
 
 /// I5: a task is assigned only when it is idle, or once more as a backup task. A completed map task becomes
-/// idle only when its worker dies, a completed reduce task never (§3.3), and a restart of the coordinator
-/// changes neither. So no work is repeated without a reason. Each attempt has an id of its own.
+/// idle only when its worker dies, a completed reduce task only when its output is lost, and a restart of the
+/// coordinator changes neither. So no work is repeated without a reason. Each attempt has an id of its own.
 pub fn work_is_called_for(past: &Ghost, seen: &Observation) -> Result<(), String> {
     if let Observation::Started { memory, .. } = seen {
         return past.winners().try_for_each(|(task, attempt, worker)| {
-            let dead = matches!(task, Task::Map(_)) && memory.buried.contains(&worker);
-            ensure(dead || memory.winners.contains(&(task, attempt, worker)), || {
+            let is_lost = match task {
+                Task::Map(_) => memory.buried.contains(&worker),
+                Task::Reduce(reduce) => past.was_found_lost(reduce),
+            };
+            ensure(is_lost || memory.winners.contains(&(task, attempt, worker)), || {
                 format!(
                     "after a restart, the coordinator does not know that attempt {attempt} of {task} was completed"
                 )
@@ -147,12 +151,18 @@ pub fn work_is_called_for(past: &Ghost, seen: &Observation) -> Result<(), String
     })
 }
 
-/// I6: when the coordinator reports that the job is done, every output file exists.
+/// I6: when the coordinator reports that the job is done, every output file exists and has the output of an attempt.
 pub fn done_means_published(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::JobDone { .. } = seen else { return Ok(()) };
     let missing = (0..past.reduces()).find(|reduce| past.visible(*reduce).is_none());
     ensure(missing.is_none(), || {
         format!("the job is done, and output {} is missing", missing.unwrap_or_default())
+    })?;
+    // I2 has checked the others.
+    (0..past.reduces()).filter(|reduce| past.was_damaged(*reduce)).try_for_each(|reduce| {
+        ensure(past.visible(reduce).is_some_and(|content| past.was_made(reduce, content)), || {
+            format!("the job is done, and output {reduce} is still damaged")
+        })
     })
 }
 

@@ -10,10 +10,11 @@ use std::ops::ControlFlow;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use stormglass_sim::fs::{self, File};
+use stormglass_sim::fs;
 use stormglass_sim::sometimes;
 use stormglass_sim::task::yield_now;
 
+use super::checked_file::{CheckedReader, CheckedWriter};
 use super::input_reader::InputReader;
 use super::map_output::MapOutput;
 use super::merge::{ExternalMerge, Run};
@@ -62,7 +63,7 @@ impl MapTask {
             while let Some(at) = lines.wants() {
                 let chunk = worker.config.chunk.max(1) as u64;
                 let length = end.saturating_sub(at).clamp(BEYOND.min(chunk), chunk);
-                // Data that was appended since the start of the job is ignored.
+                // If the file has grown since the start of the job, the coordinator stops the job.
                 let length = length.min(input.length.saturating_sub(at));
                 let read =
                     if length == 0 { vec![] } else { source.read(worker, at, length as usize).await? };
@@ -153,10 +154,6 @@ impl MapTask {
         format!("map-{}-{}", self.map, self.attempt)
     }
 
-    async fn create(&self, worker: &Worker, name: &str) -> Result<File, TaskError> {
-        File::create(worker.file(name)).await.map_err(TaskError::disk)
-    }
-
     fn spill_name(&self, number: usize) -> String {
         format!("{}-spill-{number}", self.name())
     }
@@ -171,16 +168,15 @@ impl MapTask {
         name: String,
     ) -> Result<MapOutput, TaskError> {
         let mut sorted = sort(worker, app, parts, buffer)?;
-        let file = self.create(worker, &name).await?;
-        let (mut piece, mut written, mut more) = (Vec::new(), 0, true);
+        let mut file = CheckedWriter::create(worker, &name).await?;
+        let (mut piece, mut more) = (Vec::new(), true);
         while more {
             more = buffer.encode(&mut sorted, &mut piece, worker.config.chunk);
-            file.write_all_at(&piece, written).await.map_err(TaskError::disk)?;
-            written += piece.len() as u64;
+            file.append(&piece).await?;
             piece.clear();
         }
         buffer.clear();
-        Ok(MapOutput { path: worker.file(&name), ends: sorted.ends })
+        Ok(MapOutput { file: file.finish(), ends: sorted.ends })
     }
 
     /// Merges the spills into the output. If there are too many for one merge, some of them are merged first.
@@ -211,12 +207,11 @@ impl MapTask {
     ) -> Result<MapOutput, TaskError> {
         let mut opened = Vec::new();
         for spill in &spills {
-            opened.push(Rc::new(File::open(&spill.path).await.map_err(TaskError::disk)?));
+            opened.push(Rc::new(CheckedReader::open(&spill.file).await.map_err(TaskError::disk)?));
         }
-        let path = worker.file(&name);
-        let file = self.create(worker, &name).await?;
+        let mut file = CheckedWriter::create(worker, &name).await?;
         let chunk = (worker.config.chunk / 16).max(512);
-        let (mut ends, mut out, mut written) = (Vec::new(), Vec::new(), 0);
+        let (mut ends, mut out) = (Vec::new(), Vec::new());
         for part in 0..parts as usize {
             let mut merge = ExternalMerge::new(chunk);
             for (file, MapOutput { ends, .. }) in opened.iter().zip(&spills) {
@@ -226,20 +221,19 @@ impl MapTask {
             while let Some((key, value)) = merge.pair() {
                 encode(&mut out, key, value);
                 if out.len() >= worker.config.chunk {
-                    file.write_all_at(&out, written).await.map_err(TaskError::disk)?;
-                    written += out.len() as u64;
+                    file.append(&out).await?;
                     out.clear();
                     yield_now().await;
                 }
                 merge.advance().await?;
             }
-            ends.push(written + out.len() as u64);
+            ends.push(file.written.length + out.len() as u64);
         }
-        file.write_all_at(&out, written).await.map_err(TaskError::disk)?;
+        file.append(&out).await?;
         for spill in &spills {
-            fs::remove_file(&spill.path).await.map_err(TaskError::disk)?;
+            fs::remove_file(&spill.file.path).await.map_err(TaskError::disk)?;
         }
-        Ok(MapOutput { path, ends })
+        Ok(MapOutput { file: file.finish(), ends })
     }
 }
 

@@ -2,14 +2,13 @@
 
 use std::rc::Rc;
 
-use stormglass_sim::fs::File;
-
 use super::TaskError;
+use super::checked_file::CheckedReader;
 use crate::protocol::{Cursor, Damaged, Merge};
 
 /// A sorted run in an open file.
 pub(super) struct Run {
-    pub(super) file: Rc<File>,
+    pub(super) file: Rc<CheckedReader>,
     pub(super) start: u64,
     pub(super) end: u64,
 }
@@ -69,8 +68,7 @@ impl ExternalMerge {
 
 async fn read(run: &mut Run, chunk: usize) -> Result<Vec<u8>, TaskError> {
     let length = run.end.saturating_sub(run.start).min(chunk as u64) as usize;
-    let mut bytes = vec![0; length];
-    run.file.read_exact_at(&mut bytes, run.start).await.map_err(TaskError::disk)?;
+    let bytes = run.file.read(run.start, length).await.map_err(TaskError::disk)?;
     run.start += length as u64;
     Ok(bytes)
 }

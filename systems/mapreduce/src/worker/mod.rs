@@ -2,10 +2,11 @@
 //! other workers.
 //!
 //! A worker executes one task at a time; a machine with several cores runs several workers. Files on a
-//! worker's disk belong to its current id. When it starts, or was declared dead, it deletes them and draws a
-//! new id. So no worker can mistake a missing file for an empty one.
+//! worker's disk belong to its current id. When it starts, was declared dead, or finds a map output damaged,
+//! it deletes them and draws a new id. So no worker can mistake a missing file for an empty one.
 
 mod background;
+mod checked_file;
 mod config;
 mod input_reader;
 mod map;
@@ -22,15 +23,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use background::{Heartbeat, in_background};
-use futures::future::LocalBoxFuture;
+use futures::future::{Either, LocalBoxFuture, select};
 use stormglass_sim::net::rpc::{self, Request, Server};
 use stormglass_sim::rand::{below, random_u64};
-use stormglass_sim::sync::oneshot;
+use stormglass_sim::sync::{Notify, oneshot};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{fs, reachable, state};
 
@@ -69,9 +71,11 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), Error>> {
         let outputs = MapOutputs::default();
         let (bound, address) = oneshot::channel();
         let (listen, chunk, shared) = (config.listen.clone(), config.chunk, outputs.clone());
+        let damaged = Arc::new(Notify::new());
+        let found_damaged = damaged.clone();
         let served = in_background(move || async move {
             let mut server = Server::bind(&listen).await?;
-            map_output::serve(&mut server, chunk, shared);
+            map_output::serve(&mut server, chunk, shared, found_damaged);
             // The receiver lives as long as this future.
             _ = bound.send(server.local_addr());
             server.serve().await
@@ -82,6 +86,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), Error>> {
             let worker = Worker {
                 address: config.announce.clone().unwrap_or_else(|| bound.to_string()),
                 outputs,
+                damaged,
                 job: RefCell::new(None),
                 heartbeat: Heartbeat::new(&config),
                 config: config.clone(),
@@ -102,6 +107,8 @@ struct Worker {
     config: Config,
     address: String,
     outputs: MapOutputs,
+    /// Notified when one of the outputs was removed or changed.
+    damaged: Arc<Notify>,
     /// The current job and its application.
     job: RefCell<Option<(JobInfo, Rc<dyn Application>)>>,
     heartbeat: Arc<Heartbeat>,
@@ -110,7 +117,7 @@ struct Worker {
 /// What has ended, so that the worker gets no more tasks.
 enum Ended {
     Job,
-    /// The coordinator does not know the worker.
+    /// The coordinator does not know the worker, or the worker has lost a map output.
     Registration,
 }
 
@@ -135,7 +142,7 @@ impl Worker {
                     self.heartbeat.set_running(None);
                     match ended {
                         Ended::Job => return Ok(()),
-                        // It was declared dead, or the job has changed: its files are useless.
+                        // When it joins under a new id, the coordinator repeats all its map tasks.
                         Ended::Registration => self.reset().await?,
                     }
                 }
@@ -238,7 +245,7 @@ impl Worker {
         }
         let Ok(entries) = fs::read_dir(&self.config.directory).await else { return };
         let used: BTreeSet<PathBuf> =
-            self.outputs.borrow().values().map(|output| output.path.clone()).collect();
+            self.outputs.borrow().values().map(|output| output.file.path.clone()).collect();
         for entry in entries {
             let path = self.file(&entry.name);
             if !used.contains(&path) && fs::remove_file(&path).await.is_ok() {
@@ -247,9 +254,15 @@ impl Worker {
         }
     }
 
+    /// Sends pings while the worker has all its map outputs. Reducers report a lost one, too, but the coordinator cannot
+    /// tell from one reducer's report which of the two workers is at fault.
     async fn ping(&self, every: Duration) -> Result<Ended, Error> {
         let heartbeat = self.heartbeat.clone();
-        in_background(move || heartbeat.ping(every)).await.map_err(Error::Thread)?
+        let pings = in_background(move || heartbeat.ping(every));
+        match select(pin!(pings), pin!(self.damaged.notified())).await {
+            Either::Left((ended, _)) => ended.map_err(Error::Thread)?,
+            Either::Right(_) => Ok(Ended::Registration),
+        }
     }
 
     /// Sends a request to the coordinator until it replies.

@@ -4,15 +4,16 @@
 //! Parts stay in memory up to half of [`Config::memory`](super::Config::memory). When they exceed it, they
 //! are merged into a file. A part larger than a quarter of that setting is written to disk as it arrives.
 
-use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use stormglass_sim::fs::{self, File};
+use stormglass_sim::fs;
 use stormglass_sim::net::rpc;
 use stormglass_sim::task::yield_now;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{reachable, sometimes};
 
+use super::checked_file::{CheckedReader, CheckedWriter, Written};
 use super::merge::{ExternalMerge, Run};
 use super::{TaskError, Worker};
 use crate::bugs::Bug;
@@ -37,10 +38,7 @@ pub(super) struct Shuffle<'a> {
 }
 
 /// A sorted run on disk.
-pub(super) struct Stored {
-    path: PathBuf,
-    length: u64,
-}
+pub(super) type Stored = Arc<Written>;
 
 /// A part that is being fetched.
 struct Partial {
@@ -48,7 +46,7 @@ struct Partial {
     attempt: Attempt,
     got: u64,
     bytes: Vec<u8>,
-    file: Option<(File, PathBuf)>,
+    file: Option<CheckedWriter>,
 }
 
 impl<'a> Shuffle<'a> {
@@ -140,14 +138,10 @@ impl<'a> Shuffle<'a> {
     async fn append(&mut self, part: &mut Partial, bytes: Vec<u8>, of: u64) -> Result<bool, TaskError> {
         let large = of > (self.worker.config.memory / 4) as u64;
         if large && part.file.is_none() {
-            let (file, path) = self.create().await?;
-            part.file = Some((file, path));
+            part.file = Some(self.create().await?);
         }
-        match &part.file {
-            Some((file, _)) => {
-                let at = part.got - bytes.len() as u64;
-                file.write_all_at(&bytes, at).await.map_err(TaskError::disk)?;
-            }
+        match &mut part.file {
+            Some(file) => file.append(&bytes).await?,
             None if part.bytes.is_empty() => part.bytes = bytes,
             None => part.bytes.extend_from_slice(&bytes),
         }
@@ -164,7 +158,7 @@ impl<'a> Shuffle<'a> {
             self.consumed.push((part.map, part.attempt));
         }
         match part.file {
-            Some((_, path)) => self.disk.push(Stored { path, length: part.got }),
+            Some(file) => self.disk.push(file.finish()),
             None if part.bytes.is_empty() => {}
             None => {
                 self.held += part.bytes.len();
@@ -183,32 +177,29 @@ impl<'a> Shuffle<'a> {
         Ok(())
     }
 
-    async fn create(&mut self) -> Result<(File, PathBuf), TaskError> {
-        let path = self.worker.file(&format!("reduce-{}-{}-run-{}", self.reduce, self.attempt, self.files));
+    async fn create(&mut self) -> Result<CheckedWriter, TaskError> {
+        let name = format!("reduce-{}-{}-run-{}", self.reduce, self.attempt, self.files);
         self.files += 1;
-        let mut options = File::options();
-        let options = options.read(true).write(true).create(true).truncate(true);
-        Ok((options.open(&path).await.map_err(TaskError::disk)?, path))
+        CheckedWriter::create(self.worker, &name).await
     }
 
     async fn merge_to_disk(&mut self, memory: Vec<Vec<u8>>, disk: Vec<Stored>) -> Result<(), TaskError> {
         sometimes!(!disk.is_empty(), "mapreduce: a reducer merged runs on disk");
-        let (file, path) = self.create().await?;
+        let mut file = self.create().await?;
         let mut merge = self.merge(memory, &disk).await?;
-        let (mut buffer, mut written) = (Vec::new(), 0);
+        let mut buffer = Vec::new();
         while let Some((key, value)) = merge.pair() {
             encode(&mut buffer, key, value);
             if buffer.len() >= self.worker.config.chunk {
-                file.write_all_at(&buffer, written).await.map_err(TaskError::disk)?;
-                written += buffer.len() as u64;
+                file.append(&buffer).await?;
                 buffer.clear();
                 yield_now().await;
             }
             merge.advance().await?;
         }
-        file.write_all_at(&buffer, written).await.map_err(TaskError::disk)?;
+        file.append(&buffer).await?;
         remove(&disk).await?;
-        self.disk.push(Stored { path, length: written + buffer.len() as u64 });
+        self.disk.push(file.finish());
         Ok(())
     }
 
@@ -217,9 +208,9 @@ impl<'a> Shuffle<'a> {
         for run in memory {
             merge.add_memory(run)?;
         }
-        for Stored { path, length } in disk {
-            let file = Rc::new(File::open(path).await.map_err(TaskError::disk)?);
-            merge.add_file(Run { file, start: 0, end: *length }).await?;
+        for run in disk {
+            let file = Rc::new(CheckedReader::open(run).await.map_err(TaskError::disk)?);
+            merge.add_file(Run { file, start: 0, end: run.length }).await?;
         }
         Ok(merge)
     }
@@ -239,9 +230,9 @@ impl Partial {
 
     /// Removes what was fetched, because the next fetch begins again. Returns the map task and its attempt.
     async fn give_up(self) -> (u32, Attempt) {
-        if let Some((_, path)) = self.file {
+        if let Some(file) = self.file {
             // A file that cannot be removed only uses space.
-            _ = fs::remove_file(path).await;
+            _ = fs::remove_file(&file.finish().path).await;
         }
         (self.map, self.attempt)
     }

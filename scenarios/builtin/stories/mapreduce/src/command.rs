@@ -5,18 +5,20 @@ use std::fs::{self, DirEntry, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use stormglass_harness::internal::{CommandError, CommandResult, duration, os, print_note};
+use stormglass_harness::internal::{CommandError, CommandResult, duration, print_note};
 use stormglass_kit::Execute;
 use stormglass_mapreduce::app::{alike, boundaries};
 use stormglass_mapreduce::message::{Bytes, Input};
 use stormglass_mapreduce::protocol::{Job, Policy, combined_splits};
+use stormglass_mapreduce::store;
 use stormglass_sim::rand::random_u64;
 
 use crate::coordinator::Work;
 use crate::worker::Worker;
+use crate::{encodings, word_apps};
 
 const AFTER: &str = "The output is DIR/mr-out-0 to DIR/mr-out-(R-1), one file per reduce task, each sorted by key. To resume an \
                      interrupted job, repeat the command.\n\n\
@@ -30,7 +32,7 @@ pub(crate) struct MapReduce {
 
 #[derive(Subcommand)]
 enum App {
-    /// Count words, which are runs of ASCII letters
+    /// Count words, which are runs of Unicode letters
     #[command(after_help = AFTER)]
     Wc(JobArgs),
     /// List for each word the files that contain it
@@ -57,7 +59,7 @@ pub(crate) struct Grep {
 /// The arguments of every application.
 #[derive(Args)]
 pub(crate) struct JobArgs {
-    /// Text files, or folders, which stand for all files in and below them except hidden ones
+    /// Uncompressed text files in UTF-8, or folders, which stand for all files in and below them except hidden ones
     #[arg(required = true, value_name = "INPUT")]
     inputs: Vec<PathBuf>,
     /// Number of reduce tasks, and of output files
@@ -94,10 +96,10 @@ impl Execute for MapReduce {
     fn execute(self) -> CommandResult {
         match self.app {
             App::Worker(worker) => worker.execute(),
-            App::Wc(job) => job.start("wc", |_, _| Ok(Vec::new())),
-            App::Indexer(job) => {
-                job.start("indexer", |inputs, _| Ok(alike(inputs.iter().map(|input| input.path.as_str()))))
-            }
+            App::Wc(job) => job.start(word_apps::WC, |_, _| Ok(Vec::new())),
+            App::Indexer(job) => job.start(word_apps::INDEXER, |inputs, _| {
+                Ok(alike(inputs.iter().map(|input| input.path.as_str())))
+            }),
             App::Sort(job) => job.start("sort", sample),
             App::Grep(Grep { text, job }) if !text.is_empty() => {
                 job.start("grep", |_, _| Ok(vec![Bytes(text.into_bytes())]))
@@ -228,20 +230,17 @@ fn input(path: &Path) -> Result<Input, CommandError> {
     if !found.is_file() {
         return Err(CommandError::usage(format!("INPUT {shown}: neither a file nor a folder")));
     }
-    File::open(path).map_err(wrong)?;
+    let mut head = Vec::with_capacity(encodings::HEAD as usize);
+    File::open(path).and_then(|file| file.take(encodings::HEAD).read_to_end(&mut head)).map_err(wrong)?;
+    if let Some(what) = encodings::refusal(path, &head) {
+        return Err(CommandError::usage(format!("INPUT {shown}: it is {what}")));
+    }
     Ok(Input {
         path: name.to_owned(),
         length: found.len(),
-        version: version(path, &found).map_err(wrong)?,
+        version: store::version(&found),
         copies: Vec::new(),
     })
-}
-
-/// Returns a number that changes when the file is replaced or written, even if its length stays the same.
-fn version(path: &Path, found: &fs::Metadata) -> std::io::Result<u64> {
-    let written = found.modified()?.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    // Times of writing differ in their lower bits, so the inode number is mixed into the upper ones.
-    Ok(written.as_nanos() as u64 ^ os::FileId::of_path(path)?.inode.rotate_right(16))
 }
 
 /// Returns the lines at which the parts of a sort begin. They are estimated from lines at fixed places of the

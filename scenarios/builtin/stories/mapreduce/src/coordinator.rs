@@ -10,10 +10,10 @@ use std::rc::Rc;
 
 use stormglass_harness::internal::{CommandError, CommandResult, os, print_json, print_line, print_note};
 use stormglass_kit::addresses::free_port;
-use stormglass_kit::data_dir::{FORMAT, check_format};
 use stormglass_mapreduce::bugs::Bugs;
 use stormglass_mapreduce::coordinator::{self, CheckpointError, Error, MadeFor, Summary};
-use stormglass_mapreduce::protocol::{Job, Policy, combined_splits};
+use stormglass_mapreduce::message::Input;
+use stormglass_mapreduce::protocol::{Job, Policy};
 use stormglass_mapreduce::spec::Probe;
 use stormglass_mapreduce::store;
 use stormglass_sim::rand::random_u64;
@@ -22,6 +22,7 @@ use stormglass_sim::{real, signal};
 
 use crate::local_workers::LocalWorkers;
 use crate::progress::{Bar, result};
+use crate::resumption::{self, FORMAT, Resumption, format_of};
 use crate::token;
 
 /// Directory below the output directory for checkpoint, address and workers' files, until the job is done.
@@ -62,7 +63,7 @@ impl Work {
         ));
         let start = Instant::now();
         let ended = real::block_on(self.coordinate(&output, address, &token))?;
-        let summary = match ended {
+        let summary = match ended.map(|ended| ended.and_then(|summary| self.confirm(summary))) {
             Some(Ok(summary)) => summary,
             Some(Err(error @ Error::Job(_))) => {
                 // A resumed job would fail again.
@@ -71,7 +72,7 @@ impl Work {
                 return Ok(1);
             }
             Some(Err(error @ Error::Stopped(_))) => {
-                print_note(format_args!("{error}; fix this, then repeat the command to resume the job"));
+                print_note(format_args!("{error}; {}", self.advice()));
                 return Ok(1);
             }
             Some(Err(Error::Port { address, source })) => {
@@ -147,6 +148,31 @@ impl Work {
         ended
     }
 
+    /// Looks at the outputs once more, because the workers have taken a while to end since they were checked.
+    fn confirm(&self, summary: Summary) -> Result<Summary, Error> {
+        match store::incomplete_output(&self.output, self.job.reduces) {
+            Ok(None) => Ok(summary),
+            Ok(Some(path)) => Err(Error::Stopped(format!("{} was removed or changed", path.display()))),
+            Err(error) => Err(Error::Stopped(format!("{}: {error}", self.output.display()))),
+        }
+    }
+
+    /// Returns what the user can do about a job that has stopped.
+    fn advice(&self) -> String {
+        let is_unchanged = |input: &Input| {
+            fs::metadata(&input.path)
+                .is_ok_and(|found| (found.len(), store::version(&found)) == (input.length, input.version))
+        };
+        if self.job.inputs.iter().all(is_unchanged) {
+            return "fix this, then repeat the command to resume the job".to_owned();
+        }
+        self.advice_on_input()
+    }
+
+    fn advice_on_input(&self) -> String {
+        format!("remove {} or move the original input back, then repeat the command", self.output.display())
+    }
+
     fn wrong(&self, error: &io::Error) -> CommandError {
         CommandError::usage(format!("--output {}: {error}", self.output.display()))
     }
@@ -170,8 +196,15 @@ impl Work {
             );
             return Err(CommandError::usage(text));
         }
-        match format_of(&unfinished) {
-            Some(format) => check_format(&format!("--output {shown}"), format)?,
+        let format = format_of(&unfinished);
+        match format {
+            Some(1..=FORMAT) => {}
+            Some(format) => {
+                return Err(CommandError::usage(format!(
+                    "--output {shown}: its files have format {format}, and this version of Stormglass reads none above \
+                     {FORMAT}; use the version that wrote them, or a later one"
+                )));
+            }
             None if has_checkpoint => {
                 return Err(CommandError::usage(format!(
                     "--output {shown}: the file {UNFINISHED}/format is damaged, so the job cannot be resumed; name a new \
@@ -195,27 +228,72 @@ impl Work {
             }
             Err(TryLockError::Error(error)) => return Err(self.wrong(&error)),
         }
-        let resumes = match fs::read(unfinished.join("checkpoint")) {
-            Ok(bytes) if bytes.is_empty() => false,
-            Ok(bytes) => {
-                if MadeFor::read(&bytes).is_some_and(|job| !restore_splits(&mut self.job, self.split, job)) {
-                    return Err(CommandError::usage(format!(
-                        "--output {shown}: it holds an unfinished job with other arguments or other input; finish that job \
-                         with its own command, or remove the directory"
-                    )));
-                }
-                true
-            }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => false,
-            Err(error) => return Err(self.wrong(&error)),
-        };
-        if !resumes {
-            write_format(&unfinished).map_err(|error| self.wrong(&error))?;
-        }
+        let resumes = self.begin_or_resume(&unfinished, format.unwrap_or(FORMAT), foreign)?;
         let old_address = fs::read_to_string(unfinished.join("address")).ok();
         let old_address = old_address.and_then(|text| text.trim().parse().ok());
         let name = name_of_workers(&unfinished).map_err(|error| self.wrong(&error))?;
         Ok(Output { unfinished, _lock: lock, resumes, old_address, name })
+    }
+
+    /// Prepares the locked directory for this job. Returns whether the job was begun earlier.
+    fn begin_or_resume(
+        &mut self,
+        unfinished: &Path,
+        format: u32,
+        has_files: bool,
+    ) -> Result<bool, CommandError> {
+        let checkpoint = match fs::read(unfinished.join("checkpoint")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            read => read.map_err(|error| self.wrong(&error))?,
+        };
+        let shown = self.output.display();
+        let found = match MadeFor::read(&checkpoint) {
+            Some(made_for) => resumption::compare(&mut self.job, self.split, unfinished, format, made_for),
+            None if has_files => {
+                return Err(CommandError::usage(format!(
+                    "--output {shown}: the file {UNFINISHED}/checkpoint is damaged, so the job cannot be resumed; name a new \
+                     directory, or remove this one"
+                )));
+            }
+            None => Resumption::RepeatsAll("its checkpoint is damaged".to_owned()),
+        };
+        match found {
+            _ if checkpoint.is_empty() => {}
+            Resumption::Continues => return Ok(true),
+            Resumption::RepeatsAll(why) => {
+                print_note(format_args!("all tasks of the job in {shown} are repeated, because {why}"));
+                self.forget_work(unfinished).map_err(|error| self.wrong(&error))?;
+            }
+            Resumption::InputChanged(path) => {
+                return Err(CommandError::usage(format!(
+                    "INPUT {path}: it has changed since the start of the unfinished job in {shown}; {}",
+                    self.advice_on_input()
+                )));
+            }
+            Resumption::OtherJob => {
+                return Err(CommandError::usage(format!(
+                    "--output {shown}: it holds an unfinished job with other arguments or other input; finish that job \
+                     with its own command, or remove the directory"
+                )));
+            }
+        }
+        resumption::describe(&self.job, unfinished).map_err(|error| self.wrong(&error))?;
+        Ok(!checkpoint.is_empty())
+    }
+
+    /// Removes the outputs and then the checkpoint, without which they would count as files of the user. The job gets a
+    /// new id, so workers that still run discard their results, too.
+    fn forget_work(&self, unfinished: &Path) -> io::Result<()> {
+        self.remove_temporary_files()?;
+        for reduce in 0..self.job.reduces {
+            match fs::remove_file(self.output.join(store::name(reduce))) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                removed => removed?,
+            }
+        }
+        os::sync_directory(&self.output)?;
+        fs::remove_file(unfinished.join("checkpoint"))?;
+        os::sync_directory(unfinished)
     }
 
     /// Returns the address to listen on: that of `--listen`, or the old one, at which workers of an
@@ -244,38 +322,17 @@ impl Work {
         let finished = self.output.join(FINISHED);
         fs::rename(&output.unfinished, &finished).map_err(wrong)?;
         fs::remove_dir_all(&finished).map_err(wrong)?;
-        for entry in fs::read_dir(&self.output).map_err(wrong)?.flatten() {
+        self.remove_temporary_files().map_err(wrong)
+    }
+
+    fn remove_temporary_files(&self) -> io::Result<()> {
+        for entry in fs::read_dir(&self.output)?.flatten() {
             if entry.file_name().to_str().is_some_and(store::is_temporary) {
-                fs::remove_file(entry.path()).map_err(wrong)?;
+                fs::remove_file(entry.path())?;
             }
         }
         Ok(())
     }
-}
-
-/// Gives a job the splits for which its checkpoint was made, and returns whether there are such. They depend on the
-/// number of workers at its first start. With the most shares no files are combined, as in earlier versions.
-fn restore_splits(job: &mut Job, size: u64, made_for: MadeFor) -> bool {
-    let mut choices: Vec<_> =
-        (0..u64::BITS).map(|power| combined_splits(&job.inputs, size, 1 << power)).collect();
-    choices.dedup();
-    choices.into_iter().any(|splits| {
-        job.splits = splits;
-        MadeFor(job.fingerprint()) == made_for
-    })
-}
-
-/// Returns the format of an unfinished job, or `None` if its file holds no number. Version 0.1.0, which wrote format 1,
-/// had no such file.
-fn format_of(unfinished: &Path) -> Option<u32> {
-    fs::read_to_string(unfinished.join("format")).map_or(Some(1), |text| text.trim().parse().ok())
-}
-
-/// Stores the format of a new job. It must be on disk before the checkpoint.
-fn write_format(unfinished: &Path) -> io::Result<()> {
-    let mut file = File::create(unfinished.join("format"))?;
-    writeln!(file, "{FORMAT}")?;
-    file.sync_all()
 }
 
 /// Returns the name of the workers of this output directory, which all runs of the job share.

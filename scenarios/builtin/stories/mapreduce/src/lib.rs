@@ -3,10 +3,13 @@
 mod cluster;
 mod command;
 mod coordinator;
+mod encodings;
 mod local_workers;
 mod progress;
+mod resumption;
 mod stories;
 mod token;
+mod word_apps;
 mod worker;
 
 use stormglass_kit::System;

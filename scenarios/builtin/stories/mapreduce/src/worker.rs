@@ -16,7 +16,7 @@ use stormglass_sim::net::rpc;
 use stormglass_sim::{real, signal};
 
 use crate::command::size;
-use crate::token;
+use crate::{token, word_apps};
 
 /// Suffix of the names of lock files.
 pub(crate) const LOCK: &str = ".stormglass-lock";
@@ -86,6 +86,7 @@ impl Worker {
         let coordinator = self.join.clone();
         let joined = move |info: &JobInfo| {
             let JobInfo { job, app, maps, reduces, .. } = info;
+            let app = word_apps::plain_name(app);
             print_note(format_args!(
                 "joined job {job:016x} of the coordinator at {coordinator}: {app}, {maps} map and {reduces} reduce tasks"
             ));
@@ -96,6 +97,7 @@ impl Worker {
             listen: listen.to_string(),
             directory: directory.clone(),
             near_store: self.near,
+            find: word_apps::find,
             memory: usize::try_from(self.memory).unwrap_or(usize::MAX),
             patience: self.patience,
             reply: Duration::from_secs(10),
@@ -123,6 +125,9 @@ impl Worker {
             }
             Some(Err(error @ Error::Directory { .. })) => {
                 Err(CommandError::usage(format!("--data: {error}")))
+            }
+            Some(Err(Error::Application(why))) => {
+                Err(CommandError::usage(format!("--join {}: {why}", self.join)))
             }
             Some(Err(error)) => Err(CommandError::Internal(error.to_string())),
         }

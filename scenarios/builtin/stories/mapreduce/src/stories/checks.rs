@@ -82,7 +82,7 @@ pub(super) fn check_parts(stage: &Stage, setup: &Setup, expected: &Expected) {
 pub(super) fn check_summary(stage: &Stage, probe: &Probe, Summary { progress, .. }: &Summary) {
     let Some(counts) = probe.ghost(Ghost::counts).filter(|counts| counts.started == 1) else { return };
     // Each lost attempt is repeated, and each lost output.
-    let retries = counts.failed..=counts.failed + counts.voided + counts.buried;
+    let retries = counts.failed..=counts.failed + counts.voided + counts.buried + counts.lost_outputs;
     let are_right = progress.reduces.0 == progress.reduces.1
         && u64::from(progress.backups) == counts.backups
         && u64::from(progress.buried) == counts.buried

@@ -38,6 +38,8 @@ pub(super) struct Seen {
     pub(super) alone: Rc<RefCell<BTreeSet<usize>>>,
     /// The reason for which the job failed.
     pub(super) failure: Rc<RefCell<Option<String>>>,
+    /// The input that the story has changed. The job may stop with its name.
+    pub(super) changed_input: Rc<RefCell<Option<String>>>,
     /// Whether the main job has begun. Nodes that start before it work on [`Setup::before`].
     pub(super) begun: Rc<Cell<bool>>,
     /// Whether the coordinator has ended.
@@ -125,15 +127,23 @@ impl Cluster {
         });
     }
 
-    /// Waits until the job has ended successfully, and reports the events that have occurred.
+    /// Returns whether the job has stopped with the name of an input that the story has changed.
+    fn has_named_changed_input(&self) -> bool {
+        let (why, path) = (self.seen.failure.borrow(), self.seen.changed_input.borrow());
+        why.as_ref().zip(path.as_ref()).is_some_and(|(why, path)| why.starts_with(path))
+    }
+
+    /// Waits until the job is done or has named a changed input, and reports the events that have occurred.
     pub(super) async fn finish(&self, within: Duration) {
-        let done = || self.counts().done > 0;
+        let done = || self.counts().done > 0 || self.has_named_changed_input();
         self.stage.converges(within, "the job ends", done, || self.waits()).await;
         let counts = self.counts();
         let events = [
             (counts.backups, "a task got a backup"),
             (counts.buried, "a worker was declared dead"),
             (counts.voided, "a completed map became void"),
+            (counts.lost_outputs, "a lost output was written again"),
+            (u64::from(self.has_named_changed_input()), "a changed input stopped the job"),
             (counts.failed, "an attempt failed"),
             (counts.started.saturating_sub(1), "the coordinator restarted"),
         ];
@@ -228,6 +238,7 @@ fn add_coordinator(stage: &Stage, setup: &Rc<Setup>, bugs: Bugs, probe: &Probe, 
     let config = coordinator::Config {
         policy: setup.policy.clone(),
         checkpoint: setup.checkpoint.then(|| "checkpoint".into()),
+        store_address: Some("store:7001".to_owned()),
         tick: Duration::from_millis(100),
         bugs,
         probe: probe.clone(),

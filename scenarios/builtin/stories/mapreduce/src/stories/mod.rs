@@ -1,5 +1,6 @@
 //! Stories of MapReduce: correct output despite failing and slow nodes.
 
+mod accidents;
 mod bad_records;
 mod checks;
 mod clock_is_set;
@@ -46,6 +47,7 @@ pub(crate) fn stories() -> Vec<Story> {
         clock_is_set::story(),
         bad_records::story(),
         input_shrinks::story(),
+        accidents::story(),
         disk_is_full::story(),
         small_disks::story(),
         small_files::story(),

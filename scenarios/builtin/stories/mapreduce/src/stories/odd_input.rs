@@ -25,7 +25,7 @@ fn line(world: World) -> String {
     let letters = |count| (0..count).map(|_| char::from(b'a' + draw.below(3) as u8)).collect::<String>();
     match draw.below(13) {
         0 => String::new(),
-        1 => "\0 ключ\tsea\u{10ffff}".to_owned(),
+        1 => "\0 ключ\tsea\u{10ffff}“Über”世界𐐷".to_owned(),
         // Around the length whose encoding needs a second byte.
         2 => letters(127 + draw.below(3)),
         3 => format!("{} sea", letters(draw.below(600))),

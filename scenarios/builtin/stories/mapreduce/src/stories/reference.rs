@@ -89,7 +89,7 @@ pub(super) fn definition(app: &str, args: &[Bytes], files: &[File]) -> Vec<Strin
             }
             _ => lines(content)
                 .iter()
-                .flat_map(|line| line.split(|letter: char| !letter.is_ascii_alphabetic()))
+                .flat_map(|line| line.split(|letter: char| !letter.is_alphabetic()))
                 .filter(|word| !word.is_empty())
                 .for_each(|word| words.entry(word.to_owned()).or_default().push(name.clone())),
         }

@@ -10,6 +10,7 @@ use stormglass_mapreduce::app::{self, Find};
 use stormglass_mapreduce::message::{Bytes, Input, JobId, Split, Task};
 use stormglass_mapreduce::protocol::{Job, Policy, combined_splits, splits};
 use stormglass_mapreduce::spec::Expected;
+use stormglass_mapreduce::store::simulated_version;
 use stormglass_sim::time::sleep;
 
 use super::reference::{File, sequential};
@@ -34,6 +35,8 @@ pub(super) struct Setup {
     pub(super) args: Vec<Bytes>,
     pub(super) find: Find,
     pub(super) files: Vec<File>,
+    /// Whether the inputs have versions, and not only lengths.
+    pub(super) has_versions: bool,
     pub(super) split: u64,
     /// Whether small files share a map task. Most stories need a task for each of their few tiny files.
     pub(super) combines_files: bool,
@@ -77,6 +80,7 @@ impl Setup {
                 .filter(|(n, _)| *n == 0 || stage.step_enabled("files"))
                 .map(|(_, file)| file)
                 .collect(),
+            has_versions: false,
             split: 1 << 20,
             combines_files: false,
             reduces: 3,
@@ -95,7 +99,7 @@ impl Setup {
         let inputs = self.files.iter().enumerate().map(|(n, (path, content))| Input {
             path: path.clone(),
             length: content.len() as u64,
-            version: 0,
+            version: if self.has_versions { simulated_version(content) } else { 0 },
             copies: self.copies(n).map(address).collect(),
         });
         let inputs: Vec<Input> = inputs.collect();

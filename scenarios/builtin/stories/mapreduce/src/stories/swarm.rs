@@ -1,5 +1,5 @@
 //! The main story of MapReduce. Each seed draws a job, the settings of the cluster, and trouble that the harness cannot
-//! know of: an earlier job, an incomplete input, and a machine that stays bad after the storm.
+//! know of: an earlier job, an incomplete input, a file that a user removes or changes, and a machine that stays bad after the storm.
 
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use stormglass_mapreduce::protocol::Backups;
 use stormglass_sim::net::{Fate, Rule};
 use stormglass_sim::time::sleep;
 
+use super::accidents::Accident;
 use super::cluster::Cluster;
 use super::setup::{Setup, between, with_straggler};
 use super::zombie_reducer::signed;
@@ -35,6 +36,8 @@ pub(super) fn story() -> Story {
         .sometimes("a task got a backup")
         .sometimes("a completed map became void")
         .sometimes("the coordinator restarted")
+        .sometimes("a lost output was written again")
+        .sometimes("a changed input stopped the job")
         .sometimes("mapreduce: a map spilled more than once")
         .sometimes("mapreduce: a reducer held more than its memory")
         .sometimes("mapreduce: a reducer merged runs on disk")
@@ -48,9 +51,13 @@ async fn swarm(stage: Stage) {
         stage.condition(condition, value);
     }
     let first = stage.setting("first worker", [Works, Works, Works, Dies, IsKilled, Straggles, IsCutOff]);
-    let setup = draw_cluster(&stage, draw_job(&stage), first);
+    let mut setup = draw_cluster(&stage, draw_job(&stage), first);
     let (has_checkpoint, has_earlier_job) = (setup.checkpoint, setup.before.is_some());
     let incomplete = setup.files[..stage.setting("incomplete inputs", [0, 0, 0, 1])].to_vec();
+    // One change of files is enough, and restoring an input would undo another.
+    let accident = draw_accident(&stage).filter(|_| incomplete.is_empty());
+    setup.has_versions = accident == Some(Accident::Input);
+    let input = setup.files[setup.files.len() - 1].clone();
     let (world, cluster) = (stage.world(), Cluster::new(&stage, setup));
     // The storm begins at any time of the job.
     sleep(Duration::from_millis(world.stream("trouble").log_uniform(1.0, 2000.0) as u64)).await;
@@ -65,12 +72,20 @@ async fn swarm(stage: Stage) {
         _ => {}
     }
     incomplete.iter().for_each(|(path, content)| cluster.truncate(path, content.len() as u64 / 2));
+    accident.iter().for_each(|accident| cluster.cause(*accident, &input));
     // A coordinator without a checkpoint must not crash.
     let nodes = [others, &[cluster.store, cluster.coordinator]].concat();
     let (servers, spared) = nodes.split_at(nodes.len() - usize::from(!has_checkpoint));
     stage.storm(Weather::default().clocks().max_down(2), servers, spared).await;
     cluster.restore(&incomplete);
     cluster.finish(Duration::from_secs(240)).await;
+}
+
+fn draw_accident(stage: &Stage) -> Option<Accident> {
+    use Accident::*;
+    // Inputs change least often, because a job that stops has no output to check.
+    let happens = stage.setting("has an accident", [false, false, true]);
+    happens.then(|| stage.setting("accident", [Output, Output, MapOutput, MapOutput, Input]))
 }
 
 fn draw_job(stage: &Stage) -> Setup {

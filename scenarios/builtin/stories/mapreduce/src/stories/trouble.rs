@@ -24,6 +24,7 @@ impl Cluster {
 
     /// Shortens all copies of an input file.
     pub(super) fn truncate(&self, path: &str, length: u64) {
+        self.seen.changed_input.replace(Some(path.to_owned()));
         for &node in self.workers.iter().chain([&self.store]) {
             self.stage.world().disk(node, |disk| {
                 // Some nodes have no copy.

@@ -94,15 +94,20 @@ async fn read_own_disk(coordinator: &FakeCoordinator) {
     expect(&coordinator.stage, "a worker does not sync files that a restart deletes", has_synced(), false);
 }
 
-/// The first pair of a map output claims to be longer than the whole output.
+/// A byte of a map output that has several blocks is overwritten.
 async fn damage_output(coordinator: &FakeCoordinator) {
     coordinator.begin(&coordinator.config(), "copy", 1).await;
-    let (world, output) = (coordinator.world, coordinator.map(0, b"sea\n").await);
-    let name = files(world, coordinator.worker, "worker").concat();
-    put_files(world, coordinator.worker, &[(format!("worker/{name}"), vec![100])]);
-    coordinator.assign_reduce(0, &[output], 1);
-    let found = coordinator.report().await.map_err(|failed| failed.why.contains("damaged"));
-    expect(&coordinator.stage, "a run that ends within a pair fails the attempt", found, Err(true));
+    let world = coordinator.world;
+    let output = coordinator.map(0, &lines(world, 10, 1000)).await;
+    let path = format!("worker/{}", files(world, coordinator.worker, "worker").concat());
+    let mut content = world.disk(coordinator.worker, |disk| disk.content(&path)).unwrap_or_default();
+    let at = world.stream("damage").below(content.len() as u64);
+    content[at as usize] ^= 1;
+    put_files(world, coordinator.worker, &[(path, content)]);
+    coordinator.expect_served(output, false).await;
+    sleep(ms(500)).await;
+    let joins = coordinator.heard(|heard| heard.joins.len());
+    expect(&coordinator.stage, "a worker that has lost an output joins again", joins, 2);
 }
 
 /// The offsets of a split need 33 bits, tasks have large numbers, and replies take longer than the default time limit.

@@ -131,7 +131,8 @@ impl Reducers {
             (disk.platter_content(&path).is_ok_and(|found| found == output), disk.is_durable(&path).ok())
         });
         expect(&self.stage, "a confirmed output is complete and durable", found, (true, Some(true)));
-        let names = files(self.world, self.store, "out");
+        let mut names = files(self.world, self.store, "out");
+        names.retain(|name| !name.ends_with(".receipt"));
         let outputs = (0..=self.reduce).map(store::name).collect();
         expect(&self.stage, "a store removes the files of other attempts", names, outputs);
     }

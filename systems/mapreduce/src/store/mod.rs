@@ -3,6 +3,12 @@
 //! Each attempt of a reduce task writes to its own temporary name. A commit syncs the file, renames it, and
 //! syncs the directory. So at any moment, and after any crash, the final name is absent or has the complete
 //! output of one attempt (§3.3). Writes and commits may be repeated: late copies of them have no effect.
+//!
+//! Users can remove or change files at any time, so the store also tells the coordinator whether inputs (`inputs.rs`) and
+//! outputs (`receipts.rs`) are as they were.
+
+mod inputs;
+mod receipts;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,12 +24,20 @@ use stormglass_sim::net::rpc::Server;
 use stormglass_sim::reachable;
 use stormglass_sim::sync::Mutex;
 
+use self::receipts::{Digest, Receipt};
 use crate::bugs::{Bug, Bugs};
-use crate::message::{Answer, Attempt, Bytes, CommitOutput, JobId, ReadInput, WriteOutput};
+use crate::message::{
+    Answer, Attempt, Bytes, CheckInputs, CheckOutputs, CommitOutput, JobId, ReadInput, WriteOutput,
+};
 use crate::slashes::with_slashes;
 use crate::spec::{Observation, Probe};
 
+pub use inputs::{simulated_version, version};
+pub use receipts::incomplete_output;
+
 requests! {
+    CheckInputs -> Answer<Option<String>>;
+    CheckOutputs -> Answer<Vec<u32>>;
     ReadInput -> Answer<Bytes>;
     WriteOutput -> Answer<()>;
     CommitOutput -> Answer<()>;
@@ -66,19 +80,30 @@ pub fn run(address: String, job: JobId, config: Config) -> LocalBoxFuture<'stati
 }
 
 /// Adds the store's requests to those that `server` handles.
-pub(super) async fn serve(server: &mut Server, job: JobId, config: Config) -> io::Result<()> {
+pub(super) async fn serve(server: &mut Server, job: JobId, config: Config) -> io::Result<Rc<Store>> {
     fs::create_dir_all(&config.output).await?;
     // Otherwise the directory could be lost with all its files.
     sync_name(&config.output).await.map_err(|(_, error)| error)?;
     // Attempts that an earlier process had received cannot be continued. Files that cannot be removed only
     // use space.
-    for entry in fs::read_dir(&config.output).await? {
-        if is_temporary(&entry.name) {
-            _ = fs::remove_file(config.output.join(&entry.name)).await;
+    let shared = Rc::new(Store::new(job, config));
+    for entry in fs::read_dir(&shared.config.output).await? {
+        if let Some(receipt) = Receipt::parse(&entry.name).filter(|receipt| receipt.job == job) {
+            shared.receipts.borrow_mut().entry(receipt.reduce).or_default().push(receipt.digest);
+        } else if is_temporary(&entry.name) {
+            _ = fs::remove_file(shared.config.output.join(&entry.name)).await;
         }
     }
-    let (durable, received) = (RefCell::default(), RefCell::default());
-    let shared = Rc::new(Store { job, config, durable, received, commits: Mutex::new(()) });
+    let store = shared.clone();
+    server.on(move |_, request: CheckInputs| {
+        let store = store.clone();
+        async move { store.check_inputs(&request).await }
+    });
+    let store = shared.clone();
+    server.on(move |_, request: CheckOutputs| {
+        let store = store.clone();
+        async move { store.check_outputs(request).await }
+    });
     let store = shared.clone();
     server.on(move |_, request: ReadInput| {
         let store = store.clone();
@@ -89,23 +114,24 @@ pub(super) async fn serve(server: &mut Server, job: JobId, config: Config) -> io
         let store = store.clone();
         async move { store.write(request).await }
     });
+    let store = shared.clone();
     server.on(move |_, request: CommitOutput| {
-        let store = shared.clone();
+        let store = store.clone();
         async move {
             let _guard = store.commits.lock().await;
             store.commit(request).await
         }
     });
-    Ok(())
+    Ok(shared)
 }
 
-/// The number of bytes received of an attempt's output; `None` if the attempt must not be committed.
+/// The bytes received of an attempt's output; `None` if the attempt must not be committed.
 ///
 /// It is locked while the file is changed. Otherwise a piece could be written and counted while a failed copy
 /// of another piece removes the file.
-type Received = Rc<Mutex<Option<u64>>>;
+type Received = Rc<Mutex<Option<Digest>>>;
 
-struct Store {
+pub(crate) struct Store {
     job: JobId,
     config: Config,
     /// Outputs that are certainly durable. An existing name does not prove that: an earlier fsync of its
@@ -115,11 +141,18 @@ struct Store {
     /// Output that this process received, by reduce task and attempt. Data received by an earlier process may
     /// be lost, as may data whose fsync failed; such an attempt must be repeated.
     received: RefCell<BTreeMap<(u32, Attempt), Received>>,
-    /// Held during a commit: of two attempts, the second must find the output of the first.
+    /// What attempts of each reduce task have committed. A file under the final name counts only if there is any.
+    receipts: RefCell<BTreeMap<u32, Vec<Digest>>>,
+    /// Held during a commit or the check of an output: of two attempts, the second must find the output of the first.
     commits: Mutex<()>,
 }
 
 impl Store {
+    fn new(job: JobId, config: Config) -> Store {
+        let (durable, received, receipts) = Default::default();
+        Store { job, config, durable, received, receipts, commits: Mutex::new(()) }
+    }
+
     /// Rejects requests for another job. A worker may still work for an earlier job at the same address.
     fn check_job(&self, job: JobId) -> Answer<()> {
         if job == self.job || self.config.bugs.has(Bug::JobNotLookedAt) {
@@ -167,7 +200,8 @@ impl Store {
         let failed = |error: io::Error| format!("{}: {error}", with_slashes(&path));
         let received = self.received(request.reduce, request.attempt);
         let mut received = received.lock().await;
-        if request.offset > received.unwrap_or(0) {
+        let mut digest = received.unwrap_or_default();
+        if request.offset > digest.length {
             return Err(format!("{}: the data before byte {} is lost", with_slashes(&path), request.offset));
         }
         // Not truncated: a late copy of the first piece must not remove the others. Bytes that an earlier
@@ -184,8 +218,9 @@ impl Store {
             self.discard(request.reduce, request.attempt, &mut received).await;
             return Err(failed(error));
         }
-        let end = request.offset + request.bytes.0.len() as u64;
-        *received = received.max(Some(end));
+        // A late copy of a piece adds nothing.
+        digest.append(request.bytes.0.get((digest.length - request.offset) as usize..).unwrap_or_default());
+        *received = Some(digest);
         Ok(())
     }
 
@@ -194,7 +229,9 @@ impl Store {
         let (temporary, path) =
             (self.temporary_path(request.reduce, request.attempt), self.final_path(request.reduce));
         let failed = |error: io::Error| format!("{}: {error}", with_slashes(&path));
-        if fs::try_exists(&path).await.map_err(failed)? {
+        if fs::try_exists(&path).await.map_err(failed)?
+            && self.receipts.borrow().contains_key(&request.reduce)
+        {
             if !self.durable.borrow().contains(&request.reduce) {
                 self.publish_again(request.reduce).await.map_err(failed)?;
             }
@@ -205,16 +242,18 @@ impl Store {
         }
         let received = self.received(request.reduce, request.attempt);
         let mut received = received.lock().await;
-        if *received != Some(request.length) {
+        let Some(digest) = received.filter(|digest| digest.length == request.length) else {
             let path = with_slashes(&temporary);
             return Err(format!("{path}: some of its {} bytes are missing", request.length));
-        }
+        };
         let file = File::open(&temporary).await.map_err(failed)?;
         if let Err(error) = file.sync_all().await {
             // The data may be lost although the next fsync succeeds.
             *received = None;
             return Err(failed(error));
         }
+        self.durable.borrow_mut().remove(&request.reduce);
+        self.add_receipt(request.reduce, digest).await.map_err(failed)?;
         self.config.probe.observe(|| Observation::Committing { reduce: request.reduce });
         if self.config.bugs.has(Bug::PublishesByCopy) {
             let bytes = fs::read(&temporary).await.map_err(failed)?;
@@ -230,7 +269,7 @@ impl Store {
 
     /// Removes the output of an attempt, which then cannot be committed. A file that cannot be removed stays
     /// until the end of the job.
-    async fn discard(&self, reduce: u32, attempt: Attempt, received: &mut Option<u64>) {
+    async fn discard(&self, reduce: u32, attempt: Attempt, received: &mut Option<Digest>) {
         *received = None;
         if fs::remove_file(self.temporary_path(reduce, attempt)).await.is_ok() {
             reachable!("mapreduce: a store removed what a failed attempt had written");
@@ -292,8 +331,7 @@ mod tests {
                 let (output, probe) = (PathBuf::from("out"), Probe::disabled());
                 fs::create_dir_all(&output).await.unwrap();
                 let config = Config { inputs: Vec::new(), output, bugs: Bugs::NONE, probe };
-                let (durable, received) = (RefCell::default(), RefCell::default());
-                let store = Store { job: 7, config, durable, received, commits: Mutex::new(()) };
+                let store = Store::new(7, config);
                 let attempt = Attempt { epoch: 1, number: 0 };
                 let piece = |offset| {
                     let bytes = Bytes(b"piece".to_vec());
