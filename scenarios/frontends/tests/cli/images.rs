@@ -155,10 +155,7 @@ fn only_used_variables_are_recorded() {
                    off: {image: $C, profiles: [other]}";
     project.write("compose.yaml", compose);
     project.write(".env", "CODE=7\nA=DUMMY-VALUE\nB=$A\nC=$A");
-    project
-        .call("fuzz compose.yaml --from 1 --seeds 1 --schedule random")
-        .code(1)
-        .stderr("packs them: CODE in .env\n");
+    project.call("fuzz compose.yaml --from 1 --seeds 1 --schedule random").code(1).stderr(", CODE in .env\n");
     for entry in fs::read_dir(project.path().join("findings/stormglass-inputs")).unwrap() {
         assert!(memchr::memmem::find(&fs::read(entry.unwrap().path()).unwrap(), b"DUMMY-VALUE").is_none());
     }

@@ -140,6 +140,7 @@ fn a_story_may_be_edited_during_its_campaign() {
     let toml = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n[check]\nmodel-program = 'echo edited >c.sh'";
     let script = r#"echo '{"op":"get","key":"x"}'; echo '{"output":1}'"#;
     let Some(folder) = story(toml, script) else { return };
+    track(folder.path());
     let ran = call(folder.path(), FUZZ);
     assert_eq!(fs::read_to_string(folder.path().join("c.sh")).unwrap(), "edited\n", "{}", ran.err);
     assert_eq!(stored(folder.path(), script).len(), 1);
@@ -178,6 +179,7 @@ fn the_finding_of_another_failure_is_kept() {
 
 fn a_trace_that_cannot_be_saved_hides_nothing() {
     let Some(folder) = story("[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']", "exit 3") else { return };
+    track(folder.path());
     call(folder.path(), FUZZ).code(1);
     // Even root cannot write a file in place of a folder.
     fs::create_dir(folder.path().join(FINDING).with_extension("trace.jsonl")).unwrap();

@@ -16,7 +16,7 @@ use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Tolerance,
 use crate::run::Catalog;
 use crate::run::inputs::{self, InputStore, Manifest};
 use crate::support::inputs::{Hashes, PRIVATE};
-use crate::support::{LIKELY_CAUSE, print_note};
+use crate::support::{LIKELY_CAUSE, cache, print_note};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -82,8 +82,17 @@ pub(crate) struct Attachments {
 }
 
 impl Attachments {
+    /// Reads them, and takes the hashes of private files from the cache, if it has them.
     pub(crate) fn read(finding: &Path) -> Attachments {
-        read_text(finding).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+        let mut attachments: Attachments =
+            read_text(finding).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
+        for hash in attachments.programs.iter_mut().flat_map(Hashes::values_mut) {
+            if let Some(name) = hash.strip_prefix(PRIVATE).map(str::trim_start) {
+                let kept = inputs::is_hash(name).then(|| fs::read_to_string(cache::private_path(name)).ok());
+                *hash = kept.flatten().unwrap_or_else(|| PRIVATE.to_owned());
+            }
+        }
+        attachments
     }
 }
 
@@ -261,7 +270,8 @@ impl SavedRun {
         }
         for hash in programs.iter_mut().flat_map(Hashes::values_mut) {
             if inputs::is_withheld(hash) {
-                PRIVATE.clone_into(hash);
+                let kept = cache::keep_private(hash.as_bytes());
+                *hash = kept.map_or_else(|_| PRIVATE.to_owned(), |name| format!("{PRIVATE} {name}"));
             }
         }
         self.text(Some(Attachments { programs, inputs, reproduction, ..Attachments::default() }))

@@ -286,6 +286,7 @@ impl Pool {
     fn show(&self, event: &WorkerEvent) {
         let Some(text) = event.output() else { return };
         if self.shows_output {
+            crate::run::inputs::declare_secrets();
             // The stream may be closed.
             _ = match event {
                 _ if !self.keeps_streams => writeln!(io::stderr(), "{}", inert(&secrets::mask(text))),

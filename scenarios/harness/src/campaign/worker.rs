@@ -169,6 +169,7 @@ fn answer(
     if !costs.is_empty() {
         send(&format!("{COSTS}{}", serde_json::to_string(&costs)?))?;
     }
+    crate::run::inputs::declare_secrets();
     if passed.runs > 0 {
         send(&format!("{PASSED}{}", secrets::mask_json(serde_json::to_string(&passed)?)))?;
     }

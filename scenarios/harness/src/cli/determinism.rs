@@ -14,10 +14,10 @@ use super::trace_diff::{DifferenceReport, TracedRun, trace_diff};
 use super::{args, select};
 use crate::campaign::{RunRequest, Schedules, Workers};
 use crate::faults::StrategyMix;
-use crate::outcome::{RunResult, Verdict};
+use crate::outcome::{RunResult, Verdict, names_story_file};
 use crate::report::{self, run_name};
-use crate::run::Catalog;
-use crate::support::{CommandError, CommandResult, LIKELY_CAUSE, counted, print_json, print_line};
+use crate::run::{Catalog, inputs};
+use crate::support::{CommandError, CommandResult, LIKELY_CAUSE, cache, counted, print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct DeterminismCommand {
@@ -200,7 +200,10 @@ impl DeterminismCommand {
         request: &RunRequest,
         label: &str,
     ) -> CommandResult<(PathBuf, TracedRun)> {
-        let path = self.findings.join(format!("{}.{label}.trace.jsonl", request.name()));
+        // The folder of findings gets uploaded, and a trace shows what programs pass through pipes and sockets.
+        let is_private = names_story_file(&request.story) && inputs::has_private(&request.story);
+        let folder = if is_private { cache::private_folder()? } else { self.findings.clone() };
+        let path = folder.join(format!("{}.{label}.trace.jsonl", request.name()));
         let path =
             std::path::absolute(super::output::output_or(None, path, crate::support::FileKind::Trace)?)?;
         let request = RunRequest { trace: Some(path.clone()), ..request.clone() };

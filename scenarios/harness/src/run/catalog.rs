@@ -117,12 +117,16 @@ impl Catalog {
 
     /// Returns the story that a worker runs for a request.
     pub(crate) fn story_of(&self, request: &RunRequest) -> Result<Story, String> {
-        // Reads from the host are recorded only for story files and for the command of `stormglass exec`.
-        let has_inputs = names_story_file(&request.story) || request.command.is_some();
-        stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::journal_key(&request.story)));
+        let compiled = self.stories.iter().find(|story| story.name() == request.story);
+        // Reads from the host are noted only for the stories of front ends, which have no linked processes.
+        let is_of_maelstrom = compiled.is_some_and(|story| story.profile() == StoryKind::Maelstrom);
+        if names_story_file(&request.story) || request.command.is_some() || is_of_maelstrom {
+            inputs::read_for(&request.story);
+        } else {
+            stormglass_sim::inputs::read_for(None);
+        }
         self.front_end.and_then(|front_end| front_end.story_of(request)).unwrap_or_else(|| {
-            let story = self.stories.iter().find(|story| story.name() == request.story);
-            story.cloned().ok_or_else(|| format!("no story is called `{}` in this process", request.story))
+            compiled.cloned().ok_or_else(|| format!("no story is called `{}` in this process", request.story))
         })
     }
 }

@@ -47,6 +47,7 @@ fn unwritten(what: &str, path: &Path, error: &io::Error) -> Violation {
 }
 
 fn masked(json: Vec<u8>) -> Vec<u8> {
+    super::inputs::declare_secrets();
     String::from_utf8(json)
         .map_or_else(|error| error.into_bytes(), |text| secrets::mask_json(text).into_bytes())
 }

@@ -37,7 +37,7 @@ pub(crate) fn is_of_image(path: &Path) -> bool {
 }
 
 /// Returns the folder for what may be secret, which only its owner can read, and creates it if necessary.
-pub(crate) fn private_folder() -> io::Result<PathBuf> {
+pub fn private_folder() -> io::Result<PathBuf> {
     let folder = folder(PRIVATE)?;
     // Some file systems have no permissions.
     _ = os::set_mode(&folder, 0o700);

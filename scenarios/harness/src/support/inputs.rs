@@ -13,7 +13,8 @@ pub type Hashes = BTreeMap<String, String>;
 /// The hash of a file that cannot be read.
 pub const UNREADABLE: &str = "unreadable";
 
-/// What a finding has in place of the hash of a private file, from which a short secret could be guessed.
+/// What a finding has in place of the hash of a private file, from which a short secret could be guessed. The name
+/// under which the cache has that hash may follow.
 pub(crate) const PRIVATE: &str = "private";
 
 /// Returns a hash in hexadecimal digits.

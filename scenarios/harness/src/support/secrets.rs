@@ -1,7 +1,7 @@
-//! Replaces the values of the user's environment variables by their names in results, traces and logs.
+//! Replaces the values of the user's variables and private settings by their names in results, traces and logs.
 //!
 //! A program may print its token, or get it as an argument. So the front ends declare the variables that they pass on,
-//! and everything that leaves a worker is masked.
+//! `run/inputs` declares the values of private files, and everything that leaves a worker is masked.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +15,13 @@ const WORDS: [&str; 14] = [
     "auth", "cred", "dsn", "key", "netrc", "npmrc", "pass", "pin", "private", "pw", "pypirc", "secret",
     "token", "url",
 ];
+
+/// The endings of the names whose values are passwords. `AUTH_MODE` or `KEY` only suggest a secret.
+const PASSWORDS: &str =
+    "accesskey apikey pass passphrase passwd password privatekey pw secret secretkey token";
+
+/// The values that are no secret under any name, also with a port.
+const ORDINARY: &str = "0.0.0.0 127.0.0.1 false localhost none null true";
 
 /// The length of the shortest beginning of a value that is masked where a text was cut.
 const PIECE: usize = 8;
@@ -49,31 +56,80 @@ pub(crate) fn has_secret_name(name: &str) -> bool {
     parts.any(|part| WORDS.iter().any(|word| is_in(part, word)))
 }
 
-/// Returns whether the name of a file, such as `credentials.json` or `.env`, suggests a secret.
-pub fn is_secret_file(name: &str) -> bool {
-    has_secret_name(name) || name.split('.').any(|part| part == "env")
+pub(crate) fn is_password_name(name: &str) -> bool {
+    let letters = name.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphabetic(), "");
+    PASSWORDS.split(' ').any(|ending| letters.ends_with(ending))
 }
 
 /// Returns whether a value can be told from ordinary text. Masking `debug` or `/usr/bin` would garble every report.
 fn is_distinctive(name: &str, value: &str) -> bool {
+    let is_number = |text: &str| text.chars().all(|c| c.is_ascii_digit());
+    let host = value.split_once(':').filter(|(_, port)| is_number(port)).map_or(value, |(host, _)| host);
     let is_word = value.chars().all(|c| c.is_ascii_lowercase() || c == '-' || c == '_');
     // `MAX_TOKENS=1000` is no secret, unlike a PIN.
-    let is_number = value.chars().all(|c| c.is_ascii_digit());
-    let is_amount = is_number
-        && value.len() < 8
-        && !["PIN", "PASS", "PW"].iter().any(|it| name.to_uppercase().contains(it));
-    if has_secret_name(name) && !is_amount {
-        value.len() >= if is_word { 12 } else { 4 }
-    } else {
-        value.len() >= 8 && !is_word && !value.starts_with('/')
-    }
+    let is_amount =
+        is_number(value) && !["PIN", "PASS", "PW"].iter().any(|it| name.to_uppercase().contains(it));
+    let shortest = match (has_secret_name(name), is_word) {
+        (true, true) if is_password_name(name) => 8,
+        (true, true) => 12,
+        (true, false) if !is_amount => 4,
+        (false, true) => 16,
+        (false, false) if value.starts_with('/') => return false,
+        (_, false) => 8,
+    };
+    value.len() >= shortest && !ORDINARY.split(' ').any(|word| host.eq_ignore_ascii_case(word))
 }
 
-/// Declares a variable whose value the user has given.
+/// Returns the ranges of the passwords in the URLs of a text. A long user name without a password is a token.
+pub(crate) fn url_passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
+    text.match_indices("://").filter_map(|(at, mark)| {
+        let start = at + mark.len();
+        let authority = text[start..].split(|c: char| c.is_whitespace() || "/\"'".contains(c)).next()?;
+        let user = &authority[..authority.rfind('@')?];
+        let offset = user.find(':').map(|colon| colon + 1).or((user.len() >= 16).then_some(0))?;
+        // Braces are those of a template, or of a value that is masked already.
+        let is_literal = offset < user.len() && !user[offset..].ends_with('}');
+        is_literal.then_some(start + offset..start + user.len())
+    })
+}
+
+/// Decodes the escapes of a part of a URL, such as `%40`.
+fn percent_decoded(text: &str) -> Option<String> {
+    let mut parts = text.split('%');
+    let mut bytes = Vec::from(parts.next()?);
+    for part in parts {
+        let (digits, rest) = part.split_at_checked(2)?;
+        bytes.push(u8::from_str_radix(digits, 16).ok()?);
+        bytes.extend_from_slice(rest.as_bytes());
+    }
+    String::from_utf8(bytes).ok()
+}
+
+/// Declares a variable whose value the user has given, or a private setting.
 pub fn add(name: &str, value: &str) {
+    let declare = |name: &str, value: &str| {
+        if is_distinctive(name, value) {
+            secrets().names.entry(value.to_owned()).or_insert_with(|| name.to_owned());
+        }
+    };
+    // A program may take a value apart, and print only the password in it.
+    let inner = format!("{name}:password");
     // A value of several lines, such as a key, is printed line by line.
-    for line in value.lines().filter(|line| is_distinctive(name, line)) {
-        secrets().names.entry(line.to_owned()).or_insert_with(|| name.to_owned());
+    for line in value.lines() {
+        declare(name, line);
+        for password in url_passwords(line).map(|range| &line[range]) {
+            declare(&inner, password);
+            declare(&inner, &percent_decoded(password).unwrap_or_default());
+        }
+        let mut follows_name = false;
+        for word in line.split(|c: char| c.is_whitespace() || "=;&?".contains(c)).filter(|it| !it.is_empty())
+        {
+            if follows_name {
+                declare(&inner, word);
+            }
+            follows_name =
+                is_password_name(word) || ["basic", "bearer"].contains(&&*word.to_ascii_lowercase());
+        }
     }
 }
 
@@ -82,11 +138,23 @@ pub fn add_public(text: &str) {
     secrets().public.insert(text.to_owned());
 }
 
-/// Returns the values that are masked with their names, the longest first, since one may contain another.
-fn masked_values() -> Vec<(String, String)> {
+/// Returns the values that are masked in a text with their names, the longest first, since one may contain another.
+fn masked_values(text: &str) -> Vec<(String, String)> {
     let Secrets { names, public } = &*secrets();
-    let hidden = names.iter().filter(|(value, _)| !public.iter().any(|text| text.contains(*value)));
-    let mut hidden = Vec::from_iter(hidden.map(|(value, name)| (value.clone(), format!("${{{name}}}"))));
+    let is_hidden = |value: &str| !public.iter().any(|text| text.contains(value));
+    let mut hidden = Vec::new();
+    for (value, name) in names.iter().filter(|(value, _)| is_hidden(value)) {
+        hidden.push((value.clone(), format!("${{{name}}}")));
+    }
+    // A story in Rust declares nothing. It also runs without a worker, and its failures must be the same there.
+    if !names.is_empty() || !public.is_empty() {
+        // With its delimiters, even a password that is an ordinary word can be masked.
+        let passwords =
+            BTreeSet::from_iter(url_passwords(text).map(|range| &text[range.start - 1..=range.end]));
+        for password in passwords.into_iter().filter(|password| is_hidden(password)) {
+            hidden.push((password.to_owned(), format!("{}${{password}}@", &password[..1])));
+        }
+    }
     hidden.order_by_key(|(value, _)| std::cmp::Reverse(value.len()));
     hidden
 }
@@ -105,7 +173,8 @@ fn occurrences(text: &str, value: &str) -> Vec<Range<usize>> {
             let (left, right) = (&text[..range.start], &text[range.end..]);
             let stands_alone =
                 !left.ends_with(char::is_alphanumeric) && !right.starts_with(char::is_alphanumeric);
-            let is_whole = range.len() == value.len() && (value.len() >= PIECE || stands_alone);
+            let is_whole =
+                range.len() == value.len() && (value.len() >= PIECE || stands_alone || value.ends_with('@'));
             let is_cut = before == offset
                 && ["…", "..."].iter().any(|it| right.trim_start_matches('"').starts_with(it));
             if is_whole || is_cut || range.len() >= LONG_PART {
@@ -148,17 +217,18 @@ fn replace<'a>(text: &'a str, values: &[(String, String)]) -> Cow<'a, str> {
 
 /// Replaces each secret value in a text by `${NAME}`.
 pub fn mask(text: &str) -> Cow<'_, str> {
-    replace(text, &masked_values())
+    replace(text, &masked_values(text))
 }
 
 /// Does the same as [`mask`] within the strings of JSON, which therefore stays valid.
 pub(crate) fn mask_json(json: String) -> String {
-    let values = masked_values();
+    let mut values = masked_values(&json);
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let occurs = |(value, _): &(String, String)| {
         pieces(value).any(|(_, piece)| json.contains(quoted(piece).trim_matches('"')))
     };
-    if !values.iter().any(occurs) {
+    values.retain(occurs);
+    if values.is_empty() {
         return json;
     }
     let (mut masked, mut rest) = (String::with_capacity(json.len()), json.as_str());
@@ -203,6 +273,24 @@ mod tests {
         assert_eq!(mask(&format!("{}… and …{}!", &token[..9], &token[20..])), "${JWT}… and …${JWT}!");
         assert_eq!(mask(&token[..12]), &token[..12]);
         assert_eq!(mask("1000 rows, 0xab4711cd, 4711"), "1000 rows, 0xab4711cd, ${CARD_PIN}");
+    }
+
+    #[test]
+    fn passwords_are_masked_within_values_and_in_urls() {
+        add("SHOP", "postgres://app:Dummy%40Pw1@db/shop");
+        add("BILLING", "host=db password=Dummy-Pw2 user=app");
+        add("ADMIN_PASSWORD", "swordfish");
+        add("USES_AUTH", "True");
+        add("LISTEN", "127.0.0.1:80");
+        add_public("url = 'amqp://guest:guest@mq'");
+        assert_eq!(
+            mask("Dummy%40Pw1 Dummy@Pw1 Dummy-Pw2 swordfish"),
+            "${SHOP:password} ${SHOP:password} ${BILLING:password} ${ADMIN_PASSWORD}"
+        );
+        assert_eq!(mask("redis://:cat@db has a cat"), "redis://:${password}@db has a cat");
+        assert_eq!(mask_json(r#"["a://u:cat@db"]"#.to_owned()), r#"["a://u:${password}@db"]"#);
+        let ordinary = "True 127.0.0.1:80 amqp://guest:guest@mq ssh://git@host:22/a@b db://{user}:{word}@db";
+        assert_eq!(mask(ordinary), ordinary);
     }
 
     #[test]

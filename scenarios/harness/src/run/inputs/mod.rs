@@ -5,11 +5,13 @@
 //! ```
 //! The *journal* is a temporary file that lists each `Query` of the runs, such as for a file's content, with the host's
 //! `Answer`. A *recording* is a saved copy of these inputs, and its *manifest* lists them. Those that may be secret
-//! are saved in the user's cache instead ([`privacy`]). A command has one journal and replays at most one recording.
-//! It passes both to its workers, where [`stormglass_sim::inputs`] uses them.
+//! are saved in the user's cache instead ([`privacy`]), and their values are masked ([`masking`]). A command has one journal
+//! and replays at most one recording. It passes both to its workers, where [`stormglass_sim::inputs`] uses them.
 
 pub(crate) mod changes;
+mod masking;
 mod privacy;
+mod settings;
 mod store;
 mod trust;
 
@@ -23,6 +25,7 @@ use std::sync::{MutexGuard, PoisonError};
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query};
 use tempfile::TempDir;
 
+use self::masking::DeclaredFiles;
 use self::privacy::Privacy;
 pub(crate) use self::store::InputStore;
 pub use self::store::{FOLDER, Manifest, is_hash};
@@ -51,6 +54,7 @@ struct InputState {
     workers_check_trust: bool,
     /// Whether each file is private. This is decided once, because it may take a call of git.
     is_private: BTreeMap<Query, bool>,
+    declared: DeclaredFiles,
     /// The private inputs that the user has been told about.
     announced: BTreeSet<String>,
     is_quiet: bool,
@@ -78,6 +82,12 @@ impl InputState {
         self.journal = Some(journal);
         self.replayed = replayed;
         Ok(())
+    }
+
+    fn declare_secrets(&mut self) {
+        if let Some(journal) = &self.journal {
+            self.declared.update(journal, self.replayed.as_ref());
+        }
     }
 
     /// Notes the hashes of the files that are not public, and drops the values that are such hashes.
@@ -130,14 +140,20 @@ pub(crate) fn journal_key(story: &str) -> &str {
     story.trim_start_matches("./")
 }
 
-/// Makes the next reads of the command belong to a story file.
+/// Makes the next reads of this process belong to a story.
 pub(crate) fn read_for(story: &str) {
     let mut state = state();
     if state.journal.is_none() {
         // Runs need no journal. `save` reports that it is missing.
         _ = state.start(None);
     }
+    state.declared.watch(journal_key(story));
     inputs::read_for(Some(journal_key(story)));
+}
+
+/// Declares the values in the private files that runs have read so far as secrets. Call it before masking their output.
+pub fn declare_secrets() {
+    state().declare_secrets();
 }
 
 /// Makes the command and its later workers use a recording. `unpacked` is kept until [`end`].
@@ -234,6 +250,9 @@ pub(crate) fn join() -> io::Result<()> {
     let Some(journal) = std::env::var_os(JOURNAL) else { return Ok(()) };
     let manifest = std::env::var_os(MANIFEST).map(|path| Manifest::read(Path::new(&path))).transpose()?;
     inputs::start(Path::new(&journal), manifest.as_ref().map(Manifest::recording));
+    let mut state = state();
+    state.journal = Some(File::open(journal)?);
+    state.replayed = manifest;
     Ok(())
 }
 
@@ -248,7 +267,7 @@ pub(crate) fn has_private(story: &str) -> bool {
         || noted.iter().filter(|(query, _)| query.kind == Kind::Content).map(|(query, _)| query.path());
     let mut privacy = Privacy::new(story, files());
     noted.iter().any(|(query, it)| Privacy::is_private_value(query, &it.answer))
-        || files().any(|path| privacy.is_private_file(&path, &path))
+        || files().any(|path| !privacy.may_share(&path, &path))
 }
 
 /// Stores what the runs of a story have read so far. Returns the hash of the manifest.
@@ -261,6 +280,8 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
         return Err(io::Error::other("a temporary file could not be written; free some space or set TMPDIR"));
     }
     store.create()?;
+    // A program may have looked up a secret as the name of a file.
+    state.declare_secrets();
     // A run that replays a recording has read from that, so the new recording begins as its copy.
     let replayed = state.replayed.clone();
     let mut answers = replayed.as_ref().map(|manifest| manifest.answers.clone()).unwrap_or_default();
@@ -275,7 +296,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
                 let copy = manifest.path_of(&hash);
                 let is_private = match &manifest.withheld {
                     Some(withheld) => withheld.contains(&query),
-                    None => privacy.is_private_file(&query.path(), &copy),
+                    None => !privacy.may_share(&query.path(), &copy),
                 };
                 let target = if is_private { cache.as_ref().ok() } else { Some(store) };
                 if let Some(target) = target.filter(|target| target.path(&hash) != copy) {
@@ -285,7 +306,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
             }
             // For a file that was read, the journal has only the metadata, so its content is copied now.
             (Answer::Metadata(version), _) if query.kind == Kind::Content => {
-                let judge = || privacy.is_private_file(&query.path(), &query.path());
+                let judge = || !privacy.may_share(&query.path(), &query.path());
                 let is_private = *state.is_private.entry(query.clone()).or_insert_with(judge);
                 let target = if is_private { cache.as_ref().ok() } else { Some(store) };
                 (is_private, target.and_then(|target| state.copy(target, &query, version)))

@@ -1,7 +1,7 @@
 //! Decides which recorded inputs are stored next to a finding, where they are committed or uploaded.
 //!
-//! An input is private unless something shows that it is meant to be shared: git tracks it, or it is a program or a
-//! library.
+//! This file lists what may be shared: what git tracks, compiled programs, installed libraries and the files of the system.
+//! Everything else is private, so a kind of file that the list has overlooked costs a replay, and not a secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -9,34 +9,29 @@ use std::process::{Command, Stdio};
 
 use stormglass_sim::inputs::{Answer, Kind, Query};
 
-use super::changes::{is_installed, is_setting};
+use super::changes::is_setting;
 use crate::outcome::COMMAND_SUFFIX;
-use crate::support::secrets::is_secret_file;
 use crate::support::{begins_with, cache, os};
 
 const ELF: &[u8] = b"\x7fELF";
 
-/// The extensions of compiled code, and of source code that is run as it is.
-const COMPILED: [&str; 6] = ["beam", "class", "dll", "jar", "wasm", "war"];
-const SCRIPTS: [&str; 12] = ["bash", "cjs", "js", "lua", "mjs", "php", "pl", "pm", "py", "rb", "sh", "ts"];
+/// The extensions of compiled code other than ELF.
+const COMPILED: &str = "beam class dll jar wasm war";
 
 /// The folders into which package managers install libraries.
-const PACKAGES: [&str; 4] = ["dist-packages", "gems", "node_modules", "site-packages"];
+const PACKAGES: &str = "dist-packages node_modules site-packages";
 
-/// What belongs to an installation, such as that of Python or Java, next to its folder `bin`.
-const INSTALLED: [&str; 6] = ["conf", "lib", "lib64", "libexec", "pyvenv.cfg", "release"];
+/// What belongs to an installation, such as that of Python, next to its folder `bin`.
+const INSTALLED: &str = "lib lib64 libexec pyvenv.cfg";
 
-/// The files of `/etc` that everyone may read, although they often hold credentials.
-const SYSTEM_SETTINGS: [&str; 4] = ["environment", "gitconfig", "pip.conf", "profile"];
+/// The folders that the packages of the system fill.
+const SYSTEM: &str =
+    "/bin /lib /lib64 /sbin /usr/bin /usr/include /usr/lib /usr/lib64 /usr/libexec /usr/sbin /usr/share";
 
-#[derive(Clone, Copy, PartialEq)]
-enum GitStatus {
-    Tracked,
-    /// Git would add the file, or it is outside of any repository.
-    Untracked,
-    /// Git ignores the file, or cannot say.
-    Ignored,
-}
+/// The files and folders of `/etc` that libc and the runtimes of languages read. A `*` stands for a version.
+const SYSTEM_SETTINGS: &str = "ca-certificates crypto-policies debian_version fonts gai.conf group host.conf hosts inputrc \
+    java-* ld.so.* locale.alias localtime magic mime.types networks nsswitch.conf os-release passwd perl pki/ca-trust \
+    protocols python3* resolv.conf services shells ssl/certs ssl/openssl.cnf terminfo timezone";
 
 /// Classifies the inputs of one recording.
 pub(super) struct Privacy {
@@ -45,8 +40,8 @@ pub(super) struct Privacy {
     projects: Vec<PathBuf>,
     /// The folders above the `bin` of the programs that ran.
     installations: BTreeSet<PathBuf>,
-    /// The status of each file that git does not ignore, by repository.
-    repositories: BTreeMap<PathBuf, BTreeMap<PathBuf, GitStatus>>,
+    /// The files that git tracks, by repository.
+    repositories: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
 }
 
 fn canonical(path: &Path) -> PathBuf {
@@ -57,15 +52,17 @@ fn repository_of(folder: &Path) -> Option<&Path> {
     folder.ancestors().find(|folder| folder.join(".git").exists())
 }
 
+fn is_listed(name: Option<&std::ffi::OsStr>, list: &str) -> bool {
+    name.is_some_and(|name| list.split(' ').any(|entry| name == entry))
+}
+
 impl Privacy {
     /// Prepares for a story whose runs have read these files.
     pub(super) fn new(story: &str, files: impl Iterator<Item = PathBuf>) -> Privacy {
         let (story, here) = (canonical(Path::new(story)), canonical(Path::new(".")));
         let above_bin = |program: PathBuf| {
             let top = program.parent().filter(|bin| bin.ends_with("bin"))?.parent()?;
-            // A project with a `bin` of its own is no installation.
-            let is_project = here.starts_with(top) || story.starts_with(top);
-            (!is_project && begins_with(&program, ELF)).then(|| top.to_owned())
+            begins_with(&program, ELF).then(|| top.to_owned())
         };
         let installations = files.map(|file| canonical(&file)).filter_map(above_bin).collect();
         let home = std::env::home_dir().map(|home| canonical(&home));
@@ -90,68 +87,62 @@ impl Privacy {
         has_value && (query.kind == Kind::Secret || is_setting(query))
     }
 
-    /// Returns whether the file at `path` is private. `content` is that file, or a copy of it.
-    pub(super) fn is_private_file(&mut self, path: &Path, content: &Path) -> bool {
+    /// Returns whether the file at `path` may be stored with a finding. `content` is that file, or a copy of it.
+    pub(super) fn may_share(&mut self, path: &Path, content: &Path) -> bool {
         let path = &canonical(path);
-        let has_extension =
-            |all: &[&str]| path.extension().is_some_and(|own| all.iter().any(|it| own == *it));
-        let is_saved_command = *path == self.story && path.to_string_lossy().ends_with(COMMAND_SUFFIX);
-        if is_saved_command
-            || has_extension(&COMPILED)
-            || cache::is_of_image(path)
-            || begins_with(content, ELF)
-        {
-            return false;
-        }
         // Bytecode has the constants of its source, so it is as private as that.
         if let Some(source) = python_source(path).filter(|source| source.is_file()) {
-            return self.is_private_file(&source, &source);
+            return self.may_share(&source, &source);
         }
-        let is_only_for_owner = path.metadata().is_ok_and(|found| os::mode(&found) & 0o004 == 0);
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let suggests_secret = is_secret_file(&name);
-        if path.starts_with("/etc") {
-            let is_credentials = suggests_secret && name != "passwd" || SYSTEM_SETTINGS.contains(&&*name);
-            return is_only_for_owner || is_credentials && !path.starts_with("/etc/ssl/certs");
-        }
-        // A project may lie in `/usr/src/app`, or below a folder that is called `gems`.
-        let in_project = self
-            .projects
-            .iter()
-            .filter_map(|top| path.strip_prefix(top).ok())
-            .max_by_key(|rest| rest.iter().count());
-        let is_package =
-            in_project.unwrap_or(path).iter().any(|part| PACKAGES.iter().any(|folder| part == *folder));
-        // Libraries have sources such as `secrets.py`.
-        let is_ordinary =
-            !is_only_for_owner && !name.starts_with('.') && !path.iter().any(|part| part == ".git");
-        let is_of_installation = self.is_of_installation(path)
-            && (in_project.is_none() || !suggests_secret || has_extension(&SCRIPTS));
-        if is_ordinary && (is_package || is_of_installation || is_installed(path) && in_project.is_none()) {
-            return false;
-        }
-        match self.git_status(path) {
-            GitStatus::Tracked => false,
-            GitStatus::Ignored => true,
-            GitStatus::Untracked if *path == self.story => false,
-            GitStatus::Untracked => {
-                let is_script = has_extension(&SCRIPTS) || begins_with(content, b"#!");
-                !(is_script && is_ordinary && in_project.is_some()) || suggests_secret
-            }
-        }
+        // `exec` has written this file next to its findings, and has left out what is private.
+        let is_saved_command = *path == self.story && path.to_string_lossy().ends_with(COMMAND_SUFFIX);
+        is_saved_command
+            || cache::is_of_image(path)
+            || self.is_installed(path)
+            || is_listed(path.extension(), COMPILED)
+            || begins_with(content, ELF)
+            || self.is_tracked(path)
     }
 
-    fn is_of_installation(&self, path: &Path) -> bool {
-        self.installations.iter().any(|top| INSTALLED.iter().any(|folder| path.starts_with(top.join(folder))))
+    /// Returns whether a file is one of a library or of the system that all users can see and read.
+    fn is_installed(&self, path: &Path) -> bool {
+        // A project may lie in `/usr/share/app`, or have a folder `bin`. Only a package manager installs into it.
+        let project = self.projects.iter().filter(|top| path.starts_with(top)).min();
+        let top = path.ancestors().find(|folder| match project {
+            Some(project) => folder.starts_with(project) && has_packages(folder),
+            None => has_packages(folder) || is_of_system(folder) || self.is_of_installation(folder),
+        });
+        let Some(Ok(rest)) = top.map(|top| path.strip_prefix(top)) else { return false };
+        rest.iter().all(|part| !part.as_encoded_bytes().starts_with(b"."))
+            && path.metadata().ok().is_none_or(|found| os::mode(&found) & 0o004 != 0)
     }
 
-    fn git_status(&mut self, path: &Path) -> GitStatus {
-        let Some(top) = path.parent().and_then(repository_of) else {
-            return GitStatus::Untracked;
-        };
-        let files = self.repositories.entry(top.to_owned()).or_insert_with(|| files_of_repository(top));
-        files.get(path).copied().unwrap_or(GitStatus::Ignored)
+    fn is_of_installation(&self, entry: &Path) -> bool {
+        let Some(top) = entry.parent().filter(|top| self.installations.contains(*top)) else { return false };
+        // The `conf` of a JDK has the defaults of its libraries. That of a server has the user's passwords.
+        is_listed(entry.file_name(), INSTALLED)
+            || is_listed(entry.file_name(), "conf release") && top.join("lib/modules").is_file()
     }
+
+    fn is_tracked(&mut self, path: &Path) -> bool {
+        path.parent().and_then(repository_of).is_some_and(|top| {
+            self.repositories.entry(top.to_owned()).or_insert_with(|| tracked_files(top)).contains(path)
+        })
+    }
+}
+
+fn has_packages(folder: &Path) -> bool {
+    // Projects have folders called `gems` too, but only RubyGems keeps their specifications next to them.
+    is_listed(folder.file_name(), PACKAGES)
+        || folder.ends_with("gems") && folder.with_file_name("specifications").is_dir()
+}
+
+fn is_of_system(entry: &Path) -> bool {
+    let Ok(setting) = entry.strip_prefix("/etc") else { return is_listed(Some(entry.as_os_str()), SYSTEM) };
+    let setting = setting.to_string_lossy();
+    SYSTEM_SETTINGS
+        .split(' ')
+        .any(|known| known.strip_suffix('*').map_or(setting == known, |start| setting.starts_with(start)))
 }
 
 /// Returns the source of a file such as `__pycache__/app.cpython-312.pyc`.
@@ -161,48 +152,50 @@ fn python_source(cache: &Path) -> Option<PathBuf> {
     Some(folder.with_file_name(format!("{module}.py")))
 }
 
-/// Lists the files that git does not ignore. If git is missing or fails, there are none.
-fn files_of_repository(top: &Path) -> BTreeMap<PathBuf, GitStatus> {
+/// Lists the files whose changes git tracks. If git is missing or fails, there are none.
+fn tracked_files(top: &Path) -> BTreeSet<PathBuf> {
     let mut git = Command::new("git");
     // In a hook of git, these variables name the repository of the hook.
     git.env_remove("GIT_DIR").env_remove("GIT_INDEX_FILE").env_remove("GIT_WORK_TREE").current_dir(top);
-    git.args([
-        "-c",
-        "core.fsmonitor=false",
-        "ls-files",
-        "-z",
-        "-t",
-        "--cached",
-        "--others",
-        "--exclude-standard",
-    ]);
+    git.args(["-c", "core.fsmonitor=false", "ls-files", "-z", "-v"]);
     let listing = git.stdin(Stdio::null()).output().map(|output| output.stdout).unwrap_or_default();
-    let entry = |line: &str| {
-        let (tag, name) = line.split_once(' ')?;
-        Some((top.join(name), if tag == "?" { GitStatus::Untracked } else { GitStatus::Tracked }))
-    };
-    String::from_utf8_lossy(&listing).split('\0').filter_map(entry).collect()
+    // A file has another tag after `--assume-unchanged` or `--skip-worktree`, with which users hide their own passwords.
+    let path = |line: &str| Some(top.join(line.strip_prefix("H ")?));
+    String::from_utf8_lossy(&listing).split('\0').filter_map(path).collect()
 }
 
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_place_of_a_project_makes_none_of_its_files_public() {
+    fn only_listed_kinds_of_files_are_shared() {
         let folder = tempfile::tempdir().unwrap();
         let top = canonical(folder.path());
-        let mut privacy = Privacy::new(top.join("gems/shop/s.toml").to_str().unwrap(), std::iter::empty());
-        for (name, is_private) in [
-            ("gems/shop/master.key", true),
-            ("gems/shop/c.sh", false),
-            ("gems/shop/node_modules/a/secrets.json", false),
-            ("gems/shop/node_modules/a/.npmrc", true),
-            ("settings.py", true),
-        ] {
-            let path = top.join(name);
-            std::fs::create_dir_all(path.parent().unwrap()).and_then(|()| std::fs::write(&path, "")).unwrap();
-            assert_eq!(privacy.is_private_file(&path, &path), is_private, "{name}");
+        let files = [
+            ("node_modules/shop/server/bin/server", true),
+            ("opt/db/bin/db", true),
+            ("node_modules/shop/s.toml", false),
+            ("node_modules/shop/settings.py", false),
+            ("node_modules/shop/server/lib/accounts.json", false),
+            ("node_modules/shop/gems/billing/master.key", false),
+            ("node_modules/shop/node_modules/a/secrets.json", true),
+            ("node_modules/shop/node_modules/.pnpm/a/node_modules/a/index.js", true),
+            ("node_modules/shop/node_modules/.cache/page.js", false),
+            ("opt/db/lib/words.txt", true),
+            ("opt/db/conf/db.properties", false),
+        ];
+        for (name, _) in files {
+            let (path, content) = (top.join(name), if name.contains("/bin/") { ELF } else { b"" });
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(&path, content).and_then(|()| os::set_mode(&path, 0o644)).unwrap();
+        }
+        let story = top.join("node_modules/shop/s.toml");
+        let mut privacy = Privacy::new(story.to_str().unwrap(), files.iter().map(|(name, _)| top.join(name)));
+        let system =
+            [("/etc/java-0/net.properties", true), ("/etc/shop.yml", false), ("/usr/src/shop/a", false)];
+        for (name, is_shared) in files.into_iter().chain(system) {
+            assert_eq!(privacy.may_share(&top.join(name), &top.join(name)), is_shared, "{name}");
         }
     }
 }
