@@ -19,8 +19,8 @@ pub fn exit_code(result: CommandResult) -> ExitCode {
 
 /// Prints the error if there is one, and returns the exit code as a number, as `std::process::exit` needs it.
 pub(crate) fn report_error(result: CommandResult) -> u8 {
-    // After Ctrl-C or SIGTERM, the process ends here by that signal.
-    super::interrupt::end_if_caught();
+    // After Ctrl-C, SIGTERM or SIGHUP, the process ends here by that signal.
+    super::interrupt::end_unless_accepted();
     let (code, text) = match result {
         Ok(code) => return code,
         // The code that a shell shows for a process ended by SIGPIPE.

@@ -10,7 +10,7 @@ pub(crate) mod exit;
 mod fault_table;
 mod file_kind;
 pub(crate) mod inputs;
-pub(crate) mod interrupt;
+pub mod interrupt;
 pub(crate) mod json;
 mod link;
 mod log_line;
