@@ -43,6 +43,7 @@ pub use crate::story::servers::Servers;
 pub use crate::story::starts::{SetupFaults, SharedStarts};
 pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
+pub use crate::support::interrupt;
 pub use crate::support::prefix::set_prefix;
 pub use crate::support::test_program::TestProgram;
 pub use crate::support::{
@@ -108,5 +109,6 @@ pub mod coverage {
 /// The recorded inputs of findings.
 pub mod recording {
     pub use crate::run::inputs::changes::is_installed;
+    pub use crate::run::inputs::declare_secrets;
     pub use crate::run::inputs::{FOLDER, Manifest, end, is_hash, is_of_bundle, keep_quiet, may_run_on_host};
 }
