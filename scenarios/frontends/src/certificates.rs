@@ -2,6 +2,7 @@
 //! and that of the host would make a run depend on more than its seed and its inputs.
 
 use std::collections::VecDeque;
+use std::io::Read;
 use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
@@ -13,6 +14,9 @@ use stormglass_sim::{Config, inputs};
 
 const BEGIN: &[u8] = b"-----BEGIN CERTIFICATE-----";
 const END: &[u8] = b"-----END CERTIFICATE-----";
+
+/// How certificates begin: in PEM, perhaps after their key or OpenSSL's description, and in DER.
+const BEGINNINGS: [&[u8]; 4] = [b"-----BEGIN ", b"Certificate:", b"Bag Attributes", b"\x30\x82"];
 
 /// The endings of the files that are read in a folder, and the folders that are left out.
 const EXTENSIONS: [&str; 5] = ["pem", "crt", "cert", "cer", "der"];
@@ -48,6 +52,29 @@ fn validity_of(certificate: &[u8]) -> Option<Range<Duration>> {
     Some(start.ok()?..end.ok()?)
 }
 
+/// Returns the content of a file that has the name or the first bytes of a certificate.
+fn read_certificate(path: &Path, is_named: bool) -> Option<Vec<u8>> {
+    let (mut file, mut content) = (inputs::open(path).ok()?, Vec::new());
+    file.by_ref().take(16).read_to_end(&mut content).ok()?;
+    // A recording without a date has all the files from which its date was taken.
+    let is_likely =
+        is_named || inputs::has_recording() || BEGINNINGS.iter().any(|it| content.starts_with(it));
+    (is_likely && file.read_to_end(&mut content).is_ok()).then_some(content)
+}
+
+/// Returns a time at which the certificates that `find` adds are valid, unless the default date is as good.
+///
+/// A finding records only that time. The files may be keys, and no program may ever open them.
+pub(crate) fn recorded_date(find: impl FnOnce(&mut Certificates)) -> Option<Duration> {
+    let compute = || {
+        let mut certificates = Certificates::default();
+        inputs::without_journal(|| find(&mut certificates));
+        let start = certificates.validity().map(|validity| validity.start().as_millis());
+        Ok(start.map_or_else(|| "none".to_owned(), |start| start.to_string()))
+    };
+    inputs::remember("the date of the certificates", compute).ok()?.parse().ok().map(Duration::from_millis)
+}
+
 impl Certificates {
     /// Adds a certificate in DER, or all those in PEM that a text has.
     pub(crate) fn add(&mut self, content: &[u8]) {
@@ -64,10 +91,8 @@ impl Certificates {
         while let Some(next) = queue.pop_front().filter(|_| entries < MAX_ENTRIES) {
             let Ok(metadata) = inputs::metadata(&next) else { continue };
             let is_named = next.extension().is_some_and(|own| EXTENSIONS.iter().any(|it| own == *it));
-            // Findings record every file that is read here, and must record only the used variables of `.env`.
-            let is_given = next == path && !next.ends_with(".env");
-            if metadata.is_file() && metadata.size <= MAX_BYTES && (is_named || is_given) {
-                self.add(&inputs::read(&next).unwrap_or_default());
+            if metadata.is_file() && metadata.size <= MAX_BYTES && (is_named || next == path) {
+                self.add(&read_certificate(&next, is_named).unwrap_or_default());
             } else if metadata.is_dir() && hidden != Some(&next) {
                 let mut names = inputs::names(&next).unwrap_or_default();
                 names.retain(|name| {

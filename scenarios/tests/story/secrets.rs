@@ -16,14 +16,16 @@ use crate::Ran;
 const MARKER: &str = "M4RKER";
 
 /// The files in which the test plants the secrets.
-const PLANTED: [&str; 3] = [".env", ".git/config", "data/unread.txt"];
+const PLANTED: [&str; 5] = [".env", ".git/config", "data/unread.txt", "keys/production.pem", "untracked.sh"];
 
-/// It reads the secrets, prints those that it was given, and fails.
-const SCRIPT: &str = r#"cat .git/config data/read.txt | cat >/dev/null; . ./.env; read -r line
-echo "fatal: $GIVEN $FROM_SHELL $ARGUMENT $1 ##[error]" >&2; test -n "$API_KEY" && exit 3"#;
+/// It reads the secrets, prints them and the password of a URL, writes one into a file that it names, and fails.
+const SCRIPT: &str = r#"cat .git/config data/read.txt | cat >/dev/null; . ./.env; . ./untracked.sh; read -r line
+echo "key: $API_KEY" >/tmp/app.yaml; echo "see /tmp/app.yaml" >&2; login=${DATABASE#*app:}
+echo "fatal: $GIVEN $FROM_SHELL $ARGUMENT $1 $API_KEY $DEPLOY_TOKEN ${login%@*} $DEBUG ##[error]" >&2; test -n "$API_KEY" && exit 3"#;
 
 const STORY: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n\
-    files = { '.env' = '.env', '.git/config' = '.git/config', data = 'data' }\n[faults]\nkinds = []";
+    files = { '.env' = '.env', '.git/config' = '.git/config', data = 'data', 'untracked.sh' = 'untracked.sh' }\n\
+    readable = ['keys']\n[faults]\nkinds = []";
 
 const COMPOSE: &str = "services:
   c:
@@ -40,12 +42,14 @@ struct Machine {
 }
 
 impl Machine {
-    /// Creates a repository in which git tracks all files but `.env`.
+    /// Creates a repository in which git tracks all files but `.env`, a key and a script.
     fn new() -> Machine {
         let top = tempfile::tempdir().unwrap();
         let machine = Machine { project: top.path().join("project"), top };
-        machine.write(".gitignore", ".env\n");
-        machine.write(".env", &format!("API_KEY={MARKER}-of-dotenv\nIN_DOTENV={MARKER}-for-compose\n"));
+        machine.write(".gitignore", ".env\n*.pem\n");
+        let settings = format!("API_KEY={MARKER}-of-dotenv\nIN_DOTENV={MARKER}-for-compose\nDEBUG=true\n");
+        machine.write(".env", &settings);
+        machine.write("keys/production.pem", &format!("{MARKER}-of-an-unopened-key"));
         machine.write("data/unread.txt", &format!("{MARKER}-of-an-unread-file"));
         machine.write("data/read.txt", "tracked and read");
         machine.write("c.sh", SCRIPT);
@@ -60,6 +64,7 @@ impl Machine {
         for words in [&["init", "-q"][..], &["config", "http.extraheader", &header], &["add", "-A"]] {
             machine.run(Command::new("git").args(words)).has(0, &[]);
         }
+        machine.write("untracked.sh", &format!("set +x\nexport DEPLOY_TOKEN={MARKER}-of-a-script"));
         machine
     }
 
@@ -140,12 +145,18 @@ fn no_secret_is_left_in_the_project_or_printed() {
         machine.stormglass(&format!("shrink {finding} --budget 2")).has(1, &[]);
     }
     assert!(machine.files_with("${FROM_SHELL}").contains(&"app.xml".to_owned()));
+    let reported = machine.files_with("${DEPLOY_TOKEN}  true");
+    for name in ["s.xml", "s.md", "summary.md", "findings/s.toml-1.json"] {
+        assert!(reported.contains(&name.to_owned()), "{name} is not in {reported:?}");
+    }
 
     let exec =
         format!("exec {} --shrink-time 1s --env GIVEN={MARKER}-of-env --env FROM_SHELL", reports("exec"));
-    machine
-        .stormglass(&format!("{exec} -- sh c.sh"))
-        .has(1, &["fatal: ${GIVEN} ${FROM_SHELL}", "--env=GIVEN "]);
+    let exec = format!("{exec} --env DATABASE=postgres://app:{MARKER}-of-a-url@db/shop");
+    let masked = ["fatal: ${GIVEN} ${FROM_SHELL}", "${API_KEY} ${DEPLOY_TOKEN} ${DATABASE:password} true"];
+    let ran = machine.stormglass(&format!("{exec} -- sh c.sh")).has(1, &masked).has(1, &["--env=GIVEN "]);
+    let rendered = ran.stdout.split("saved: ").nth(1).and_then(|rest| rest.lines().next()).unwrap();
+    assert_eq!(fs::read_to_string(rendered).unwrap(), format!("key: {MARKER}-of-dotenv\n"));
     let json = machine.stormglass(&format!("{exec} --json -- sh c.sh")).has(1, &[]).stdout;
     let json: Value = serde_json::Deserializer::from_str(&json).into_iter().next().unwrap().unwrap();
     let finding = json["kinds"][0]["finding"].as_str().unwrap();
@@ -166,7 +177,8 @@ fn another_machine_names_what_it_lacks_and_a_bundle_has_it() {
     }
     let machine = Machine::new();
     machine.stormglass("fuzz s.toml --from 1 --seeds 1 --jobs 1").has(1, &[]);
-    machine.stormglass("bundle findings/s.toml-1.json -o ../s.bundle").has(0, &["private   ", "/.env"]);
+    let bundle = machine.stormglass("bundle findings/s.toml-1.json -o ../s.bundle");
+    assert!(!bundle.has(0, &["private   ", "/.env"]).text.contains("production.pem"));
     let other = Machine::new();
     fs::rename(machine.project.join("findings"), other.project.join("findings")).unwrap();
     fs::rename(machine.top.path().join("s.bundle"), other.project.join("s.bundle")).unwrap();
@@ -183,5 +195,25 @@ fn another_machine_names_what_it_lacks_and_a_bundle_has_it() {
     other.stormglass("replay s.bundle").has(1, &["was reproduced"]);
     other.stormglass("shrink s.bundle --budget 2").has(1, &[]);
     fs::remove_file(other.project.join("s.bundle")).unwrap();
-    assert_eq!(other.files_with(MARKER), [".git/config"]);
+    assert_eq!(other.files_with(MARKER), [".git/config", "keys/production.pem", "untracked.sh"]);
+}
+
+#[test]
+fn a_finding_whose_inputs_are_tracked_replays_anywhere() {
+    if !can_run() {
+        return;
+    }
+    let machine = Machine::new();
+    machine.write(
+        "t.toml",
+        "[[client]]\nname = 'c'\nrun = ['sh', 't.sh']\nreadable = ['keys']\n[faults]\nkinds = []",
+    );
+    machine.write("t.sh", "ls -l /etc/passwd; exit 3");
+    machine.run(Command::new("git").args(["add", "t.toml", "t.sh"])).has(0, &[]);
+    let found = machine.stormglass("fuzz t.toml --from 1 --seeds 1 --jobs 1").has(1, &[]);
+    assert!(!found.text.contains("private"), "{}", found.text);
+    let other = Machine::new();
+    fs::rename(machine.project.join("findings"), other.project.join("findings")).unwrap();
+    drop(machine);
+    other.stormglass("replay findings/t.toml-1.json").has(1, &["as recorded", "was reproduced"]);
 }

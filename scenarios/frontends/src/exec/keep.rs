@@ -1,14 +1,12 @@
 //! The files that a program has written and that outlive its world.
 
-use std::ffi::OsStr;
+use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::{env, fs, io};
 
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::{secrets, write_below, write_private};
+use stormglass_harness::internal::{cache, write_below};
 use stormglass_sim::{NodeId, World, guard};
-
-use super::named_paths::relative;
 
 /// The most files, and the most bytes of each, that are kept because a failed program names them.
 const MAX_NAMED: usize = 16;
@@ -22,7 +20,7 @@ const MAX_LISTED: usize = 3;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct KeptOutputs {
     pub(super) paths: Vec<PathBuf>,
-    /// It gets a folder for each seed.
+    /// It gets a folder for each seed, with the files of `paths`.
     pub(super) folder: PathBuf,
     pub(super) first_seed: u64,
     /// The coverage profile that `go test` expects from its hook. It is that of the first seed.
@@ -35,51 +33,31 @@ fn write_within(top: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
     write_below(folder, path.strip_prefix(folder).unwrap_or(path), content)
 }
 
-/// Returns the content of a file without the user's secrets, or the reason why it is not kept.
-fn without_secrets(file: &Path, cwd: &Path, content: Vec<u8>) -> io::Result<Vec<u8>> {
-    let refuse = |why: &str| Err(io::Error::other(format!("{why}; --keep saves it as it is")));
-    let mut names = file.strip_prefix(cwd).unwrap_or(file).iter().map(OsStr::to_string_lossy);
-    if names.any(|name| name.starts_with('.') || secrets::is_secret_file(&name)) {
-        return refuse("its name suggests a secret");
-    }
-    if file.exists() {
-        return refuse("it is a changed copy of your file, which may be private");
-    }
-    if content.len() > MAX_NAMED_SIZE {
-        return refuse("it is large");
-    }
-    let text = String::from_utf8_lossy(&content);
-    match secrets::mask(&text) {
-        masked if masked == text => Ok(content),
-        masked if text.as_bytes() == content => Ok(masked.into_owned().into_bytes()),
-        // A replacement would damage a binary file.
-        _ => refuse("it contains the value of a variable"),
-    }
+/// Returns the host's path for a file of a seed, below `top`.
+fn target(top: &Path, file: &Path, cwd: &Path, seed: u64) -> PathBuf {
+    let parts = file.strip_prefix(cwd).unwrap_or(file).components();
+    let mut target = top.join(seed.to_string());
+    target.extend(parts.filter(|it| matches!(it, Component::Normal(_))));
+    target
 }
 
 impl KeptOutputs {
-    /// Returns the host's path for a file of a seed.
-    fn target(&self, file: &Path, cwd: &Path, seed: u64) -> PathBuf {
-        let parts = file.strip_prefix(cwd).unwrap_or(file).components();
-        let mut target = self.folder.join(seed.to_string());
-        target.extend(parts.filter(|it| matches!(it, Component::Normal(_))));
-        target
-    }
-
-    /// Fails if too many other seeds have their files in the folder. The first seed, as that of `--seed`, always has room.
-    fn ensure_room(&self, seed: u64) -> io::Result<()> {
-        let is_full = fs::read_dir(&self.folder).is_ok_and(|seeds| seeds.count() >= MAX_SEEDS);
-        if is_full && seed != self.first_seed && !self.folder.join(seed.to_string()).exists() {
+    /// Returns the folder for the files that a program names. Fails if too many other seeds have their files in it. The
+    /// first seed, as that of `--seed`, always has room.
+    fn private_folder(&self, seed: u64) -> io::Result<PathBuf> {
+        let folder = cache::private_folder()?.join(self.folder.file_name().unwrap_or_default());
+        let is_full = fs::read_dir(&folder).is_ok_and(|seeds| seeds.count() >= MAX_SEEDS);
+        if is_full && seed != self.first_seed && !folder.join(seed.to_string()).exists() {
             return Err(io::Error::other(format!("{MAX_SEEDS} seeds have saved files; --seed saves it")));
         }
-        Ok(())
+        Ok(folder)
     }
 
     /// Copies the files that a failed program has named in its output to the host. Returns a report in which each line
     /// begins with a line break.
     ///
-    /// The user has not asked for these copies. So files that may hold secrets are skipped, and a failed copy does not
-    /// change the verdict.
+    /// The user has not asked for these copies, and they may hold secrets in any encoding. So they go to the private
+    /// cache, and a failed copy does not change the verdict.
     pub(super) fn copy_named(
         &self,
         world: World,
@@ -89,31 +67,36 @@ impl KeptOutputs {
         files: &[PathBuf],
     ) -> String {
         let here = guard::suspend(env::current_dir).unwrap_or_default();
-        let (mut saved, mut problem) = (Vec::new(), None);
+        let (mut saved, mut problem) = (BTreeMap::<_, Vec<_>>::new(), None);
         for file in files.iter().take(MAX_NAMED) {
-            let target = self.target(file, cwd, seed);
             let is_kept = self.paths.iter().any(|path| file.starts_with(cwd.join(path)));
             let content = world.disk(node, |disk| disk.content(file));
             let write = || {
-                if is_kept {
-                    return write_within(&self.folder, &target, &content?);
+                let content = content?;
+                if !is_kept && content.len() > MAX_NAMED_SIZE {
+                    return Err(io::Error::other("it is large; --keep saves it"));
                 }
-                self.ensure_room(seed)?;
-                let content = without_secrets(file, cwd, content?)?;
-                // The first write refuses links on the way. The second hides the content from other users.
-                write_within(&self.folder, &target, &[])?;
-                write_private(&target, &content)
+                let top = if is_kept { self.folder.clone() } else { self.private_folder(seed)? };
+                write_within(&top, &target(&top, file, cwd, seed), &content)?;
+                Ok(top.strip_prefix(&here).unwrap_or(&top).to_owned())
             };
             match guard::suspend(write) {
-                Ok(()) => saved.push(format!("\nsaved: {}", relative(&target, &here).display())),
+                Ok(top) => saved.entry(top).or_default().push(file),
                 Err(why) => problem = Some(format!("\n{} is not saved: {why}", file.display())),
             }
         }
-        if saved.len() > MAX_LISTED {
-            let folder = relative(&self.folder.join(seed.to_string()), &here);
-            saved = vec![format!("\nsaved: {} files in {}", saved.len(), folder.display())];
+        let mut report = String::new();
+        for (top, files) in saved {
+            if files.len() > MAX_LISTED {
+                report +=
+                    &format!("\nsaved: {} files in {}", files.len(), top.join(seed.to_string()).display());
+            } else {
+                report.extend(
+                    files.iter().map(|file| format!("\nsaved: {}", target(&top, file, cwd, seed).display())),
+                );
+            }
         }
-        saved.into_iter().chain(problem).collect()
+        report + &problem.unwrap_or_default()
     }
 
     pub(super) fn copy(
@@ -131,7 +114,7 @@ impl KeptOutputs {
         };
         let written = |path: &PathBuf| world.files_under(node, &cwd.join(path));
         for file in self.paths.iter().filter(|_| has_failed || seed == self.first_seed).flat_map(written) {
-            copy(&file, &self.target(&file, cwd, seed), &self.folder)?;
+            copy(&file, &target(&self.folder, &file, cwd, seed), &self.folder)?;
         }
         let profile =
             self.profile.as_ref().filter(|path| seed == self.first_seed && !written(path).is_empty());

@@ -104,6 +104,7 @@ impl Store {
     }
 
     pub(super) fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        recording::declare_secrets();
         write_below(
             &self.folder,
             Path::new(name),

@@ -27,7 +27,7 @@ use super::replicas::Replicas;
 use super::schema::{File, Group, Phase, StoryFileError, forbid};
 use super::settings::{Settings, Sizes};
 use super::templates::Templates;
-use crate::certificates::Certificates;
+use crate::certificates::recorded_date;
 
 /// The most nodes of one table.
 pub(super) const MAX_COUNT: u32 = 100;
@@ -334,14 +334,15 @@ pub(super) fn is_host_name(name: &str) -> bool {
 
 /// Returns a time at which the certificates in the files, variables and mounts of these members are valid.
 fn certificate_date<'a>(members: impl Iterator<Item = &'a Member>) -> Option<Duration> {
-    let (mut certificates, mut seen) = (Certificates::default(), BTreeSet::new());
-    for member in members.filter(|member| seen.insert(&member.host.group)) {
-        member.files.values().for_each(|file| certificates.add(&file.content));
-        member.environment.values().for_each(|value| certificates.add(value.as_bytes()));
-        let mounted = member.base.iter().flat_map(|base| &base.sources).map(|source| &source.path);
-        mounted.chain(member.readable_paths()).for_each(|path| certificates.search(path, None));
-    }
-    certificates.validity().map(|validity| validity.start())
+    let mut seen = BTreeSet::new();
+    recorded_date(|certificates| {
+        for member in members.filter(|member| seen.insert(&member.host.group)) {
+            member.files.values().for_each(|file| certificates.add(&file.content));
+            member.environment.values().for_each(|value| certificates.add(value.as_bytes()));
+            let mounted = member.base.iter().flat_map(|base| &base.sources).map(|source| &source.path);
+            mounted.chain(member.readable_paths()).for_each(|path| certificates.search(path, None));
+        }
+    })
 }
 
 pub(super) fn validate(group: &Group) -> Result<(), StoryFileError> {

@@ -90,7 +90,16 @@ impl Member {
             paths.extend(self.base.iter().flat_map(|base| base.stored(word)));
         }
         paths.retain(|path| inputs::metadata(path).is_ok_and(|found| found.is_file() && found.size <= most));
-        contents.extend(paths.iter().flat_map(inputs::read));
+        for path in paths {
+            // An argument may name a key that no program opens, so a file is recorded only if it can matter here.
+            let content = inputs::without_journal(|| inputs::read(&path)).unwrap_or_default();
+            let mut words = SCRIPTS.iter().chain([&STOP_FAULTS]);
+            if mentions_setup(&content)
+                || words.any(|word| memchr::memmem::find(&content, word.as_bytes()).is_some())
+            {
+                contents.extend(inputs::read(&path));
+            }
+        }
         contents
     }
 }
