@@ -21,7 +21,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use stormglass_harness::internal::{
-    CommandError, DebugRequest, RunResult, print_note, printable, shell_word, warn_of_missing_lines,
+    CommandError, DebugRequest, RunResult, interrupt, print_note, printable, shell_word,
+    warn_of_missing_lines,
 };
 
 use self::symbols::Symbols;
@@ -94,7 +95,7 @@ fn run_gdb(
     gdb.arg("-ex").arg(format!("target remote {}", socket.display())).args(arguments);
     let mut gdb = gdb.spawn().map_err(|error| CommandError::no_gdb(&error))?;
     // The terminal sends Ctrl-C to this process too, but it is meant for gdb.
-    ignore_interrupts(true);
+    let _ignored = interrupt::ignore_ctrl_c();
     while !connection::is_readable(&listener, Duration::from_millis(50)) {
         if let Some(status) = gdb.try_wait()? {
             return Err(CommandError::usage(format!("gdb has ended before it connected ({status})")));
@@ -102,12 +103,5 @@ fn run_gdb(
     }
     let served = connection::serve(listener.accept()?.0.into(), session);
     gdb.wait()?;
-    ignore_interrupts(false);
     served
-}
-
-#[expect(unsafe_code, reason = "the standard library cannot ignore signals")]
-fn ignore_interrupts(ignores: bool) {
-    // SAFETY: neither value is a handler.
-    unsafe { libc::signal(libc::SIGINT, if ignores { libc::SIG_IGN } else { libc::SIG_DFL }) };
 }

@@ -152,16 +152,14 @@ pub(crate) fn eventually(holds: impl Fn() -> bool) -> bool {
 }
 
 fn a_killed_recording_is_valid() {
-    for (check, options, kind) in [
-        (KV, "--model kv", Signal::KILL),
-        (SET, "--workload set", Signal::KILL),
-        (LISTS, "--workload txn-list-append", Signal::TERM),
-    ] {
+    for (check, options) in
+        [(KV, "--model kv"), (SET, "--workload set"), (LISTS, "--workload txn-list-append")]
+    {
         let folder = cluster(check, "hangs");
         let mut command = command(folder.path(), "record s.toml --node db=store --time 10m --out h");
         let mut child = command.stderr(Stdio::null()).spawn().unwrap();
         let hangs = eventually(|| read(&folder, "pid").ends_with('\n'));
-        signal(&child, kind);
+        signal(&child, Signal::KILL);
         child.wait().unwrap();
         assert!(hangs);
         call(folder.path(), &format!("check h {options}"))
@@ -184,7 +182,7 @@ fn signals_stop_the_first_process() {
     if !Command::new("unshare").args(["-Urpf", "true"]).status().is_ok_and(|status| status.success()) {
         return println!("SKIPPED: this needs user namespaces");
     }
-    for (name, code) in [("TERM", 143), ("INT", 130)] {
+    for (name, code) in [("TERM", 143), ("INT", 130), ("HUP", 129)] {
         let folder = cluster(KV, "none");
         // Within the namespace, process 1 is the command.
         let script = format!(
@@ -192,7 +190,10 @@ fn signals_stop_the_first_process() {
              exec \"$0\" record s.toml --node db=store --time 1m --recovery 1m --out h"
         );
         let mut command = Command::new("unshare");
-        command.args(["-Urpf", "sh", "-c", &script]).arg(std::env::current_exe().unwrap());
+        // The tests may run as a background job, which ignores SIGINT.
+        command
+            .args(["-Urpf", "env", "--default-signal", "sh", "-c", &script])
+            .arg(std::env::current_exe().unwrap());
         finish(command.current_dir(&folder).env(AS_COMMAND, "1")).code(code);
     }
 }
@@ -205,7 +206,7 @@ fn large_sets_are_rarely_read() {
     let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let lines = |op| read(&folder, "h").matches(&format!("\"op\":\"{op}\"")).count();
     let has_grown = eventually(|| lines("add") > 2000);
-    signal(&child, Signal::INT);
+    signal(&child, Signal::TERM);
     assert!(child.wait().unwrap().success() && has_grown);
     assert!(lines("read") < lines("add") / 2);
 }

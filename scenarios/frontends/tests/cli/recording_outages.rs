@@ -51,7 +51,7 @@ impl Cluster {
         let child =
             command(folder.path(), line).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let has_worked = eventually(|| read(&folder, "h").lines().count() > 400);
-        signal(&child, Signal::INT);
+        signal(&child, Signal::TERM);
         let recorded = child.wait_with_output().unwrap();
         assert!(has_worked, "{}", read(&folder, "h"));
         let checked = call(folder.path(), "check h --model kv").code(recorded.status.code().unwrap());
