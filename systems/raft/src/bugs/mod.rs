@@ -292,7 +292,7 @@ known_bugs! {
         ReturnsWithoutState = "returns-without-state",
             breaks "I7 votes_survive_crashes", caught_by "raft/swarm";
 
-        /// Keeps no watermark, and so takes a log that was emptied, cut or replaced by an older copy for a complete one.
+        /// Ignores the watermark, and so takes a log that was emptied, cut or replaced by an older copy for a complete one.
         TrustsShortLog = "trusts-short-log",
             breaks "D committed_survives", caught_by "raft/swarm";
 

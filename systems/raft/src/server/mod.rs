@@ -49,7 +49,6 @@ use stormglass_sim::task::JoinSet;
 use stormglass_sim::time::Instant;
 use transport::Transport;
 
-use crate::bugs::Bug;
 use crate::message::{Index, ServerId};
 use crate::protocol::Raft;
 use crate::spec::{Mark, Observation, Probe, digest_bytes};
@@ -138,9 +137,8 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
     let admitted = admission::enter(&config).await?;
     // First the port: recovery rewrites the log, which a server started twice by mistake must not do.
     let mut server = rpc::Server::bind(&config.address).await.map_err(&port_error)?;
-    let bugs = config.protocol.bugs;
-    let has_watermark = !config.trusts_empty_directory && !bugs.has(Bug::TrustsShortLog);
-    let opened = Storage::open(config.storage.clone(), bugs, has_watermark).await;
+    let has_watermark = !config.trusts_empty_directory;
+    let opened = Storage::open(config.storage.clone(), config.protocol.bugs, has_watermark).await;
     if let Err(error @ StorageError::Damaged { .. }) = &opened {
         probe.observe(|| Observation::Unreadable { server: id, reason: error.to_string() });
     }

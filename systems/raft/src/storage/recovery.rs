@@ -34,7 +34,10 @@ pub(super) async fn open(
         None => None,
     };
     let log = read_log(directory, &numbers(writer::segment_number), bugs).await?;
-    if has_watermark && let Some(synced) = Watermark::read(directory).await? {
+    if has_watermark
+        && !bugs.has(Bug::TrustsShortLog)
+        && let Some(synced) = Watermark::read(directory).await?
+    {
         check_end(directory, log.segments.back(), synced)?;
     }
     let Log { mut replay, .. } = log;
