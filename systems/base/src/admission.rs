@@ -43,7 +43,7 @@ pub const REPLY: Duration = Duration::from_secs(1);
 pub const PAUSE: Duration = Duration::from_millis(50);
 
 /// The time after which a founder says for whom it waits.
-const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The tokens with which a cluster was founded, by server.
 pub type Roster = BTreeMap<ServerId, u64>;
@@ -59,7 +59,7 @@ pub struct Admission {
 
 /// The content of [`FILE`]. These two variants are format 1, and another format must add its own after them.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-enum Record {
+pub(crate) enum Record {
     Waiting {
         token: u64,
     },
@@ -143,7 +143,16 @@ impl Applicant<'_> {
         self,
         decide: impl AsyncFnOnce(u64) -> Option<Admission>,
     ) -> Result<Admission, ServerError> {
-        let Applicant { id, address, directory } = self;
+        self.wait_answering(|server, token| answer_as_new(server, self.id, token), decide).await
+    }
+
+    /// Does the same with the handlers that `answer` sets, which also gets the token.
+    pub(crate) async fn wait_answering(
+        self,
+        answer: impl FnOnce(&mut Server, u64),
+        decide: impl AsyncFnOnce(u64) -> Option<Admission>,
+    ) -> Result<Admission, ServerError> {
+        let Applicant { address, directory, .. } = self;
         let mut server =
             Server::bind(address).await.map_err(|error| ServerError::port(address, Err(error)))?;
         let token = match read(directory).await? {
@@ -152,7 +161,7 @@ impl Applicant<'_> {
         };
         // A token that was read may be in the page cache only, so it is written in either case.
         write(directory, Record::Waiting { token }).await?;
-        server.on(move |_, Founding| future::ready(Standing::Waiting { id, token }));
+        answer(&mut server, token);
         let decision = select! {
             closed = server.serve() => return Err(ServerError::port(address, closed)),
             decision = decide(token) => decision,
@@ -179,12 +188,32 @@ impl Applicant<'_> {
     /// # Errors
     /// Those of the disk.
     pub async fn note_log(self, admission: &Admission) -> Result<bool, ServerError> {
-        let record = Record::Admitted { admission: admission.clone(), has_log: true };
         let exists = has_log(self.directory).await?;
-        if exists && read(self.directory).await?.as_ref() != Some(&record) {
-            write(self.directory, record).await?;
+        if exists && !matches!(read(self.directory).await?, Some(Record::Admitted { has_log: true, .. })) {
+            write(self.directory, Record::Admitted { admission: admission.clone(), has_log: true }).await?;
         }
         Ok(exists)
+    }
+
+    /// Runs a server that has this admission, and [notes its log](Self::note_log) once there is one.
+    ///
+    /// # Errors
+    /// Those of the server and the disk.
+    pub async fn run(
+        self,
+        admission: &Admission,
+        server: impl Future<Output = Result<(), ServerError>>,
+    ) -> Result<(), ServerError> {
+        let note_log = async {
+            while !self.note_log(admission).await? {
+                sleep(PAUSE).await;
+            }
+            future::pending().await
+        };
+        select! {
+            ended = server => ended,
+            failed = note_log => failed,
+        }
     }
 
     /// Returns a roster that has `token`, or `None` if the cluster has another.
@@ -240,6 +269,11 @@ impl Applicant<'_> {
     }
 }
 
+/// Lets a server that has not acted yet answer the founders.
+pub fn answer_as_new(server: &mut Server, id: ServerId, token: u64) {
+    server.on(move |_, Founding| future::ready(Standing::Waiting { id, token }));
+}
+
 /// Lets a running server, whose log is in `directory`, answer those that wait to be admitted.
 pub fn answer(server: &mut Server, directory: &Path) {
     let directory = PathBuf::from(directory);
@@ -265,7 +299,7 @@ async fn has_log(directory: &Path) -> Result<bool, LogError> {
     }
 }
 
-async fn read(directory: &Path) -> Result<Option<Record>, LogError> {
+pub(crate) async fn read(directory: &Path) -> Result<Option<Record>, LogError> {
     let path = directory.join(FILE);
     let bytes = match fs::read(&path).await {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -277,7 +311,7 @@ async fn read(directory: &Path) -> Result<Option<Record>, LogError> {
     all.pop().map(Some).ok_or_else(damaged)
 }
 
-async fn write(directory: &Path, record: Record) -> Result<(), LogError> {
+pub(crate) async fn write(directory: &Path, record: Record) -> Result<(), LogError> {
     fs::create_dir_all(directory).await.map_err(io_error("create the directory", directory))?;
     replace_file(directory, FILE, [record], &[]).await.map(drop)
 }

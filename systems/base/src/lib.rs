@@ -8,6 +8,7 @@ pub mod encoding;
 pub mod figure;
 pub mod fnv;
 pub mod history;
+pub mod identity;
 pub mod lease;
 pub mod objects;
 pub mod outgoing;
