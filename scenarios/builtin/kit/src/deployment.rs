@@ -24,6 +24,9 @@ pub struct Deployment {
     /// The time between two kills, for a system that would not recover in the usual one, or a job that would end
     /// before the first kill.
     pub kill_every: Option<Duration>,
+    /// Whether no server can take the place of one that has lost its directory. `--lose-data` then gives each directory back
+    /// once its server has refused to start without it.
+    pub has_only_copies: bool,
     /// Environment variables of all processes.
     pub environment: Vec<(&'static str, String)>,
     /// Files that the processes read, by name.

@@ -8,6 +8,7 @@ mod cluster;
 mod costs;
 mod disk_errors;
 mod losses;
+mod lost_directory;
 mod observer;
 mod one_server;
 mod servers;
@@ -20,6 +21,7 @@ pub use cluster::{Cluster, addresses_of};
 pub use costs::{Costs, Meter};
 pub use disk_errors::fail_disk;
 pub use losses::{Loss, check_losses};
+pub use lost_directory::{RunServer, without_directory};
 pub use observer::{
     check_history, check_properties, check_transactions, observer, planted_bugs, report_events,
 };

@@ -10,7 +10,7 @@ use std::{fs, io};
 use clap::Args;
 use processes::Processes;
 use stormglass_harness::internal::{CommandError, Stopwatch, duration, os, print_line, span};
-use stormglass_sim::time::sleep;
+use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{real, signal};
 
 use super::CommandResult;
@@ -21,6 +21,9 @@ const POLL: Duration = Duration::from_millis(20);
 
 /// Time until a killed server is started again.
 const DOWNTIME: Duration = Duration::from_millis(300);
+
+/// Time in which a server that has lost the only copy of its data is expected to refuse to start.
+const REFUSAL: Duration = Duration::from_secs(5);
 
 /// A correct history with fewer answers for each client is undecided. Clients wait for a dead server longer than the
 /// load lasts, so each has a last answer even if the system was down all the time.
@@ -45,13 +48,16 @@ pub(crate) struct Cluster {
     #[arg(long, value_name = "TIME", value_parser = duration)]
     kill_every: Option<Duration>,
     /// Delete the data directory of each killed server, to see that a replicated system survives that, and
-    /// that the check finds the lost writes of any other. The output and the checkpoint of a job, such as that of mapreduce, are not deleted
+    /// that the check finds the lost writes of a single server. The servers of twopc, vmft and memcache get it back when they
+    /// have refused to start. The output and the checkpoint of a job, such as that of mapreduce, are not deleted
     #[arg(long)]
     lose_data: bool,
     /// New directory for data, logs and history; by default a temporary one, which is deleted if the history
     /// is correct
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    #[arg(skip)]
+    has_only_copies: bool,
 }
 
 impl Cluster {
@@ -81,6 +87,7 @@ impl Cluster {
             return Err(CommandError::usage(text));
         }
         self.kill_every = self.kill_every.or(deployment.kill_every);
+        self.has_only_copies = deployment.has_only_copies;
         deployment.release_ports();
         for (name, content) in &deployment.files {
             fs::write(directory.join(name), content)?;
@@ -248,12 +255,35 @@ impl Cluster {
         print_line(&format!("killed {}", server.name))?;
         let data = processes.directory.join(&server.name);
         if self.lose_data && data.exists() {
+            if self.has_only_copies {
+                return restart_unmounted(processes, server).await;
+            }
             fs::remove_dir_all(data)?;
         }
         sleep(DOWNTIME).await;
         processes.start(server)?;
         Ok(())
     }
+}
+
+/// Starts a server without its directory, and again with it if it refuses that.
+async fn restart_unmounted(processes: &mut Processes, server: Server) -> Result<(), CommandError> {
+    let data = processes.directory.join(&server.name);
+    let unmounted = data.with_extension("unmounted");
+    fs::rename(&data, &unmounted)?;
+    sleep(DOWNTIME).await;
+    processes.start(server.clone())?;
+    let refusal = async {
+        while processes.take_refusing()?.is_none() {
+            sleep(POLL).await;
+        }
+        io::Result::Ok(())
+    };
+    let Ok(refused) = timeout(REFUSAL, refusal).await else { return Ok(fs::remove_dir_all(unmounted)?) };
+    refused?;
+    print_line(&format!("{} refuses to start without its data, and gets it back", server.name))?;
+    fs::rename(unmounted, data)?;
+    Ok(processes.start(server)?)
 }
 
 /// Creates a directory, and fails if it holds anything.
