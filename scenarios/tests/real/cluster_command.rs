@@ -80,8 +80,7 @@ fn a_cluster_that_answers_almost_nothing_is_undecided() {
 /// Shows that the check can fail.
 #[test]
 fn a_cluster_that_loses_data_is_not_linearizable() {
-    let lines =
-        ["kv", "kvonce", "twopc"].map(|system| format!("{system} --time 8s --kill-every 2s --lose-data"));
+    let lines = ["kv", "kvonce"].map(|system| format!("{system} --time 8s --kill-every 2s --lose-data"));
     clusters(1, &lines.each_ref().map(|line| (&**line, "killed ")));
 }
 
@@ -90,6 +89,16 @@ fn a_replicated_system_survives_a_lost_directory() {
     let refusing = ["raft", "kvraft", "paxos", "zookeeper", "spanner", "chardonnay", "dynamodb"];
     let lines = refusing.map(|system| format!("{system} --time 6s --kill-every 3s --lose-data"));
     clusters(0, &lines.each_ref().map(|line| (&**line, "refuses to start without its data")));
+}
+
+#[test]
+fn the_only_copy_of_the_data_is_not_replaced_by_an_empty_one() {
+    let lines = [
+        "twopc --time 5s --kill-every 400ms --lose-data",
+        "vmft --time 4s --kill-every 2s --lose-data",
+        "memcache --time 4s --kill-every 500ms --lose-data",
+    ];
+    clusters(0, &lines.map(|line| (line, "refuses to start without its data, and gets it back")));
 }
 
 #[test]

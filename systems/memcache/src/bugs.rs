@@ -74,6 +74,10 @@ known_bugs! {
         /// Needs: a replica that has lost its disk.
         AnswersIncomplete = "answers-incomplete",
             breaks "E5 deleted_rows_do_not_return", caught_by "memcache/regions";
+
+        /// Assumption: a server with an empty directory is new.
+        /// Needs: a master that restarts without its directory.
+        StartsEmpty = "starts-empty", breaks "E2 commits_are_kept", caught_by "memcache/lost_directory";
     }
     harmless {
         /// A cold cluster reads everything from the database.

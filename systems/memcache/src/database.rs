@@ -34,10 +34,10 @@ requests! {
 }
 
 /// The time for which the master waits for a commit before it answers a replica that has all.
-const WAIT: Duration = Duration::from_secs(1);
+pub(crate) const WAIT: Duration = Duration::from_secs(1);
 
 /// The pause of a replica whose master does not answer.
-const PAUSE: Duration = Duration::from_millis(200);
+pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 
 /// The configuration of a database.
 #[derive(Debug, Clone)]
@@ -83,7 +83,8 @@ impl Default for Config {
     }
 }
 
-/// Runs a database and its mcsqueal until it fails. It never returns `Ok`.
+/// Runs a database and its mcsqueal until it fails. It never returns `Ok`. It takes an empty directory for that
+/// of a new database, which [`run_database`](crate::admission::run_database) does not.
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.

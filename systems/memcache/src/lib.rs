@@ -15,7 +15,7 @@
 //!
 //! | promise | kept by |
 //! | --- | --- |
-//! | E1, E2: the database is right | [`protocol::database`] |
+//! | E1, E2: the database is right | [`protocol::database`], [`admission`] |
 //! | E3, E4: one web server fills a key, with what is in the database | `Cache::{get, set, delete}` |
 //! | E5, E6: an old row stays until its delete arrives, and no longer | [`protocol::mcsqueal`] |
 //! | E7: web servers read what they have written | `WebServer::put`, remote markers |
@@ -45,9 +45,10 @@
 //! - The improvements of a single server (6). Here it limits the number of keys, not their size, and starts empty.
 //! - Memcached servers that stay off: the databases keep the commits whose deletes such a server lacks, until it is back or they
 //!   are started without it.
-//! - Another master: if it loses its disk, replicas keep what they have, and follow it no longer.
+//! - Another master: no replica takes the place of one that has lost its disk, and none follows a new one.
 //! - Removing sessions: the databases keep the number of the last write of each web server.
 
+pub mod admission;
 pub mod bugs;
 pub mod database;
 mod mcsqueal;

@@ -1,10 +1,10 @@
 //! The process of a memcached server: of a front-end cluster, of the gutter, or of the regional pool.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use futures::future::LocalBoxFuture;
-use stormglass_base::requests;
+use stormglass_base::{identity, requests};
 use stormglass_sim::net::rpc::Server;
 use stormglass_sim::rand::random_u64;
 use stormglass_sim::sometimes;
@@ -61,7 +61,10 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         config.probe.observe(|| Observation::Started { server: config.name.clone() });
         let first = if config.bugs.has(Bug::RepeatsLeases) { 0 } else { random_u64() };
         let cache = RefCell::new(Cache::new(first, config.limits, config.bugs));
-        let memcached = Rc::new(Memcached { config, cache, start: Instant::now() });
+        let memcached =
+            Rc::new(Memcached { config, cache, start: Instant::now(), knows_master: Cell::new(false) });
+        let this = memcached.clone();
+        identity::witness(&mut server, move || this.knows_master.get());
         memcached.serve_rows(&mut server);
         memcached.serve_markers(&mut server);
         Err(ServerError::port(&address, server.serve().await))
@@ -72,6 +75,8 @@ struct Memcached {
     config: Config,
     cache: RefCell<Cache>,
     start: Instant,
+    /// Whether a row or a delete has arrived, either of which proves that a master has run.
+    knows_master: Cell<bool>,
 }
 
 impl Memcached {
@@ -127,6 +132,7 @@ impl Memcached {
     }
 
     fn set(&self, set: Set) -> Stored {
+        self.knows_master.set(true);
         let at = self.start.elapsed();
         let stored = self.cache.borrow_mut().set(&set, at);
         sometimes!(stored == Stored::Refused, "memcache: a stale set is refused");
@@ -138,6 +144,7 @@ impl Memcached {
     }
 
     fn delete(&self, delete: Delete) {
+        self.knows_master.set(true);
         let (at, hold_off) = (self.start.elapsed(), delete.hold_off);
         for key in delete.keys {
             self.cache.borrow_mut().delete(&key, hold_off, at);

@@ -87,6 +87,10 @@ known_bugs! {
         /// Needs: a lost abort, or a coordinator that crashes after the votes. No safety property is violated.
         NeverInquires = "never-inquires",
             breaks "live", caught_by "twopc/swarm";
+
+        /// Assumption: a server with an empty directory is new.
+        /// Needs: a server that restarts without its directory.
+        StartsEmpty = "starts-empty", breaks "T3 promises_survive_crashes", caught_by "twopc/lost_directory";
     } harmless {
         /// Participants where a transaction has only read promise to commit like the others.
         PreparesReaders = "prepares-readers", survives "twopc/swarm";

@@ -7,10 +7,10 @@ use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
 use futures::future::{LocalBoxFuture, join_all};
-use stormglass_base::requests;
 use stormglass_base::retry::{self, Retry};
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
+use stormglass_base::{identity, requests};
 use stormglass_sim::net::rpc::{self, Server};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::system_now;
@@ -67,7 +67,8 @@ impl Default for Config {
     }
 }
 
-/// Runs a coordinator until it fails. It never returns `Ok`.
+/// Runs a coordinator until it fails. It never returns `Ok`. It takes an empty directory for that of a new server,
+/// which [`run_coordinator`](crate::admission::run_coordinator) does not.
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
@@ -76,6 +77,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let address = config.address.clone();
         let mut server =
             Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        identity::answer(&mut server, &config.directory);
         let state = Rc::new(RefCell::new(Coordinator::new(config.index, config.bugs)));
         let (journal, writer) =
             journal::open(Place::new(&config.directory, config.compact_after), &state).await?;

@@ -26,6 +26,7 @@
 //! | locks exclude others until the last step is done, those of writes until the decision | [`protocol::Locks`] | T1 |
 //! | a participant that has voted yes does not decide alone | [`protocol::Participant::give_up`] | T2 |
 //! | it knows its promises after a crash, and locks their keys again | [`protocol::Participant`], [`participant`] | T3 |
+//! | a server that has lost its directory stays out | [`admission`] | T3 |
 //!
 //! # The blocking window
 //!
@@ -54,6 +55,7 @@
 //! * Removing clients: coordinators keep the last outcome of each client forever.
 //! * Undo: appends of open transactions are kept apart from the lists, so an abort only drops them.
 
+pub mod admission;
 pub mod bugs;
 pub mod client;
 pub mod coordinator;

@@ -8,9 +8,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
-use stormglass_base::requests;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
+use stormglass_base::{identity, requests};
 use stormglass_sim::net::rpc::{self, Server};
 use stormglass_sim::rand::random_u64;
 use stormglass_sim::sync::oneshot;
@@ -67,7 +67,8 @@ impl Default for Config {
     }
 }
 
-/// Runs a participant until it fails. It never returns `Ok`.
+/// Runs a participant until it fails. It never returns `Ok`. It takes an empty directory for that of a new server,
+/// which [`run_participant`](crate::admission::run_participant) does not.
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.
@@ -76,6 +77,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let address = config.address.clone();
         let mut server =
             Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        identity::answer(&mut server, &config.directory);
         let state = Rc::new(RefCell::new(Participant::new(random_u64(), config.bugs)));
         let (journal, writer) =
             journal::open(Place::new(&config.directory, config.compact_after), &state).await?;

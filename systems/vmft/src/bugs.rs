@@ -55,6 +55,10 @@ known_bugs! {
         /// Assumption: messages on the logging channel arrive in order.
         /// Needs: a lost or overtaken message.
         AcceptsGaps = "accepts-gaps", breaks "V3 replay_is_exact", caught_by "vmft/swarm";
+
+        /// Assumption: a server with an empty directory is new.
+        /// Needs: a disk that restarts without its directory.
+        StartsEmpty = "starts-empty", breaks "V2 one_host_goes_on", caught_by "vmft/lost_directory";
     }
     harmless {
         /// The backup acknowledges an entry when it has replayed it, not when it has received it: the output waits longer.

@@ -46,7 +46,8 @@ impl Default for Config {
     }
 }
 
-/// Runs the disk until it fails. It never returns `Ok`.
+/// Runs the disk until it fails. It never returns `Ok`. It takes an empty directory for that of a new disk, which
+/// [`run_disk`](crate::admission::run_disk) does not.
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
 use stormglass_base::pieces::{self, PIECE, Pieces};
-use stormglass_base::requests;
 use stormglass_base::rsm::Reply;
 use stormglass_base::server_error::ServerError;
-use stormglass_sim::net::rpc::{self, Server};
+use stormglass_base::{identity, requests};
+use stormglass_sim::net::rpc::{self, Request, Server};
 use stormglass_sim::rand::random_u64;
 use stormglass_sim::sync::{Mutex, Notify};
 use stormglass_sim::task::spawn;
@@ -81,6 +81,8 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let (changed, processor, start) = (Notify::new(), Mutex::new(()), Instant::now());
         let running = Rc::new(Running { config, state, changed, processor, start });
         running.change(|_, _| ());
+        let host = running.clone();
+        identity::witness(&mut server, move || host.state.borrow().knows_machine());
         let host = running.clone();
         server.on_maybe(move |_, update: Update| {
             let host = host.clone();
@@ -271,13 +273,23 @@ impl Running {
         }
     }
 
+    /// Calls the shared disk. One that refuses the call may have an empty directory, and wait to learn whom to ask.
+    async fn call_disk<R: Request>(&self, request: &R) -> Result<R::Reply, rpc::Error> {
+        let Config { disk, hosts, .. } = &self.config;
+        let reply = rpc::call(disk.as_str(), request, DETECT).await;
+        if reply.as_ref().is_err_and(rpc::Error::is_refused) {
+            drop(spawn(identity::name_peers(disk.clone(), hosts.clone())));
+        }
+        reply
+    }
+
     /// Carries out the writes of the machine.
     async fn write(&self) -> Infallible {
         loop {
             let writes = self.until(|state| state.primary()?.next_writes()).await;
             let Some(last) = writes.last().map(|write| (write.entry, write.number)) else { continue };
             self.released(last.0);
-            match rpc::call(self.config.disk.as_str(), &DiskWrites(writes), DETECT).await {
+            match self.call_disk(&DiskWrites(writes)).await {
                 Ok(()) => _ = self.execute(Event::DiskDone(last.1)).await,
                 Err(_) => sleep(TICK).await,
             }
@@ -328,7 +340,7 @@ impl Running {
             let test = self.state.borrow_mut().test(now);
             if let Some(test) = test {
                 self.config.probe.observe(|| Observation::Asks(test));
-                match rpc::call(self.config.disk.as_str(), &test, DETECT).await {
+                match self.call_disk(&test).await {
                     Ok(has_won) => self.change(|state, now| state.decide(test, has_won, now)),
                     // It must wait: the other host may have gone on.
                     Err(_) if !self.config.bugs.has(Bug::GoesOnWithoutDisk) => {}

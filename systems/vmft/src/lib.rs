@@ -24,6 +24,7 @@
 //! | V2: one host goes on | `Disk::test_and_set`, `Host::decide` |
 //! | V3, V6: the replay is exact, and the clock goes on | [`protocol::Machine`], [`message::Entry`] |
 //! | V5: the disk has the writes of one execution | `Disk::write` |
+//! | V2: a disk that has lost its directory stays out | [`admission`] |
 //!
 //! # Differences from the paper
 //! - An event's place is its number, not an instruction of a processor. One event is complete before the next begins, so that the
@@ -46,6 +47,7 @@
 //! - A failover because the primary does not reach the disk, but the backup does: updates wait until it is back.
 //! - Removing clients: the machine keeps the number of the last update of each client.
 
+pub mod admission;
 pub mod bugs;
 pub mod client;
 pub mod disk;

@@ -4,7 +4,7 @@
 //! `$` and followed by what the released program printed. Some systems store addresses, so the ports are fixed.
 
 use std::fs;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::thread;
 
 use super::{copy, sample};
@@ -67,16 +67,40 @@ fn the_disk_of_vmft_knows_that_the_machine_was_started() {
 
     let folder = tempfile::tempdir().unwrap();
     copy("systems/vmft", folder.path());
-    let may_start = |data: &str| {
-        let address = free_address();
-        let _disk =
-            Process::start(folder.path(), &format!("serve vmft disk --listen {address} --data {data}"));
-        until("the disk", || TcpStream::connect(&address).ok());
-        let request = TestAndSet { generation: 0, host: 0, process: 1 };
+    let address = free_address();
+    let _disk = Process::start(folder.path(), &format!("serve vmft disk --listen {address} --data disk"));
+    let request = TestAndSet { generation: 0, host: 0, process: 1 };
+    let may_start = until("the disk", || {
         let call = async { rpc::call(address.as_str(), &request, std::time::Duration::from_secs(60)).await };
-        stormglass::sim::real::block_on(call).unwrap().unwrap()
-    };
-    assert_eq!([may_start("empty"), may_start("disk")], [true, false]);
+        stormglass::sim::real::block_on(call).unwrap().ok()
+    });
+    assert!(!may_start);
+}
+
+/// These directories are older than the tokens by which servers remember each other.
+#[test]
+fn released_servers_of_twopc_refuse_an_empty_peer() {
+    let [coordinator, participant] = [(); 2].map(|()| free_address());
+    let others = format!("{},{}", free_address(), free_address());
+    let roles = [
+        (
+            format!("coordinator --index 0 --listen {coordinator} --participants {participant},{others}"),
+            "coordinator-127-0-0-1-25029",
+        ),
+        (
+            format!("participant --listen {participant} --coordinators {coordinator}"),
+            "participant-127-0-0-1-25031",
+        ),
+    ];
+    for (intact, empty) in [(&roles[0], &roles[1]), (&roles[1], &roles[0])] {
+        let folder = tempfile::tempdir().unwrap();
+        copy("systems/twopc", folder.path());
+        let start = |role: &str, data: &str| {
+            Process::start(folder.path(), &format!("serve twopc {role} --data {data}"))
+        };
+        let _intact = start(&intact.0, intact.1);
+        start(&empty.0, "empty").wait().code(64).stderr("start it with the directory that it had");
+    }
 }
 
 #[test]

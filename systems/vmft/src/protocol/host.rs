@@ -75,6 +75,11 @@ impl Host {
         }
     }
 
+    /// Returns whether this host knows that the machine was started.
+    pub fn knows_machine(&self) -> bool {
+        !matches!(self.state, State::Free { was_started: false, .. })
+    }
+
     /// Returns the host of the primary, as far as this backup knows.
     pub fn other(&self) -> Option<u32> {
         match &self.state {

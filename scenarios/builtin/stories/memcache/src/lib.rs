@@ -42,11 +42,14 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     }
     cluster.server("database", &format!("serve memcache database --listen {database} --cluster {all}"));
     cluster.server_without_data("gutter", &format!("serve memcache memcached --listen {gutter}"));
+    // A new master first listens for replicas.
+    cluster.setup.push(format!("client memcache --master {database} put started yes"));
     // Rows of a former failure must have left the gutter.
     cluster.load = format!(
         "client memcache --master {database} --cluster {all} --gutter {gutter} --gutter-time 500ms --timeout 30s \
          load --keys 8 --pause 5ms"
     );
+    cluster.has_only_copies = true;
     cluster.model = "kv --level read-your-writes";
     Ok(())
 }

@@ -4,10 +4,11 @@ use clap::Args;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::{Group, address, by_group, group};
+use stormglass_kit::log_output::print_warnings;
 use stormglass_kit::serve::{Listen, Place};
 use stormglass_memcache::protocol::cache::Limits;
 use stormglass_memcache::protocol::mcsqueal::Region;
-use stormglass_memcache::{database, memcached};
+use stormglass_memcache::{admission, database, memcached};
 
 #[derive(Args)]
 pub(crate) struct Memcached {
@@ -55,8 +56,15 @@ impl Execute for Database {
             None => "The master database of `stormglass serve memcache` keeps its data here.\n",
             Some(_) => "A replica of `stormglass serve memcache` keeps its data here.\n",
         };
+        print_warnings();
         place.run("memcache", mark, |address, directory| {
-            database::run(database::Config { address, master, caches, directory, ..Default::default() })
+            admission::run_database(database::Config {
+                address,
+                master,
+                caches,
+                directory,
+                ..Default::default()
+            })
         })
     }
 }

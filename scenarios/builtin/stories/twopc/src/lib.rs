@@ -40,10 +40,14 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
             cluster.server(&format!("{role}-{name}"), &line);
         }
     }
+    // The servers first get to know each other. Each participant has one of these keys.
+    let read = |coordinator| format!("client twopc --coordinators {coordinator} run a b c g");
+    cluster.setup = coordinators.iter().map(read).collect();
     cluster.load = format!(
         "client twopc --coordinators {} --timeout 30s load --keys 8 --pause 5ms",
         coordinators.join(",")
     );
+    cluster.has_only_copies = true;
     cluster.model = "list-append --level strict-serializable";
     Ok(())
 }

@@ -4,8 +4,9 @@ use clap::Args;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
+use stormglass_kit::log_output::print_warnings;
 use stormglass_kit::serve::Place;
-use stormglass_twopc::{coordinator, participant};
+use stormglass_twopc::{admission, coordinator, participant};
 
 #[derive(Args)]
 pub(crate) struct Coordinator {
@@ -37,8 +38,9 @@ impl Execute for Coordinator {
             participants.len()
         );
         let config = coordinator::Config { index, participants, ..Default::default() };
+        print_warnings();
         place.run("twopc", &mark, |address, directory| {
-            coordinator::run(coordinator::Config { address, directory, ..config })
+            admission::run_coordinator(coordinator::Config { address, directory, ..config })
         })
     }
 }
@@ -48,8 +50,9 @@ impl Execute for Participant {
         let Participant { place, coordinators } = self;
         let mark = "A participant of `stormglass serve twopc` keeps its data here.\n";
         let config = participant::Config { coordinators, ..Default::default() };
+        print_warnings();
         place.run("twopc", mark, |address, directory| {
-            participant::run(participant::Config { address, directory, ..config })
+            admission::run_participant(participant::Config { address, directory, ..config })
         })
     }
 }

@@ -4,8 +4,9 @@ use clap::Args;
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
+use stormglass_kit::log_output::print_warnings;
 use stormglass_kit::serve::{Listen, Place, check_index};
-use stormglass_vmft::{disk, host};
+use stormglass_vmft::{admission, disk, host};
 
 #[derive(Args)]
 pub(crate) struct Host {
@@ -41,8 +42,9 @@ impl Execute for Host {
 impl Execute for Disk {
     fn execute(self) -> CommandResult {
         let mark = "The shared disk of `stormglass serve vmft` keeps its data here.\n";
+        print_warnings();
         self.place.run("vmft", mark, |address, directory| {
-            disk::run(disk::Config { address, directory, ..Default::default() })
+            admission::run_disk(disk::Config { address, directory, ..Default::default() })
         })
     }
 }

@@ -7,7 +7,7 @@ use stormglass_base::retry::Retry;
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
 use stormglass_kit::values::{KEYS, value};
-use stormglass_kit::{ClientHandle, start_server};
+use stormglass_kit::{ClientHandle, RunServer, start_server};
 use stormglass_memcache::bugs::Bug;
 use stormglass_memcache::protocol::cache::Limits;
 use stormglass_memcache::protocol::mcsqueal::Region;
@@ -108,10 +108,19 @@ impl Deref for Cluster {
 impl Cluster {
     /// Starts the servers. All properties of `spec` are checked after every step.
     pub(super) fn new(stage: &Stage, layout: Layout) -> Cluster {
+        Cluster::running(stage, layout, database::run)
+    }
+
+    /// Does the same with databases that this function runs.
+    pub(super) fn running(
+        stage: &Stage,
+        layout: Layout,
+        run_database: RunServer<database::Config>,
+    ) -> Cluster {
         let base = kit::Cluster::new(stage);
         let world = stage.world();
         let databases =
-            base.start_servers("database", 0..layout.regions, database::run, |region| database::Config {
+            base.start_servers("database", 0..layout.regions, run_database, |region| database::Config {
                 master: (region > 0).then(|| database_name(0)),
                 region: region as u32,
                 caches: layout.region(region),

@@ -7,6 +7,7 @@ mod failed_reader;
 mod failed_writer;
 mod gutter;
 mod late_deletes;
+mod lost_directory;
 mod regions;
 mod silent_cache;
 
@@ -37,6 +38,7 @@ pub(super) fn stories() -> Vec<Story> {
         regions::story(),
         silent_cache::story(),
         late_deletes::story(),
+        lost_directory::story(),
         costs::story(),
         Story::new(
             "memcache/power_loss",

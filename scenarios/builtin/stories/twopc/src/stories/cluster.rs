@@ -7,7 +7,7 @@ use stormglass_base::retry::Retry;
 use stormglass_harness::{Stage, Weather};
 use stormglass_kit as kit;
 use stormglass_kit::transactions::TransactionClient;
-use stormglass_kit::{ClientHandle, Work, addresses_of};
+use stormglass_kit::{ClientHandle, RunServer, Work, addresses_of};
 use stormglass_sim::NodeId;
 use stormglass_sim::net::rpc;
 use stormglass_sim::time::sleep;
@@ -35,10 +35,19 @@ impl Cluster {
     /// Starts the servers. All properties of `spec` are checked after every step, and the history of all clients at
     /// the end.
     pub(super) fn new(stage: &Stage) -> Cluster {
+        Cluster::running(stage, coordinator::run, participant::run)
+    }
+
+    /// Does the same with servers that these functions run.
+    pub(super) fn running(
+        stage: &Stage,
+        run_coordinator: RunServer<coordinator::Config>,
+        run_participant: RunServer<participant::Config>,
+    ) -> Cluster {
         let base = kit::Cluster::new(stage);
         let count = stage.server_count(1, 2) as u32;
         let coordinators =
-            base.start_servers("coordinator", 0..2, coordinator::run, |index| coordinator::Config {
+            base.start_servers("coordinator", 0..2, run_coordinator, |index| coordinator::Config {
                 index,
                 participants: addresses_of("participant", 0..count),
                 compact_after: 1024,
@@ -48,7 +57,7 @@ impl Cluster {
                 ..Default::default()
             });
         let participants =
-            base.start_servers("participant", 0..count, participant::run, |index| participant::Config {
+            base.start_servers("participant", 0..count, run_participant, |index| participant::Config {
                 index,
                 coordinators: addresses_of("coordinator", 0..2),
                 compact_after: 1024,

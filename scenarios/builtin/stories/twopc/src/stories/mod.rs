@@ -3,6 +3,7 @@
 mod blocked;
 mod cluster;
 mod costs;
+mod lost_directory;
 mod lost_message;
 mod unusual_values;
 
@@ -22,6 +23,7 @@ pub(super) fn stories() -> Vec<Story> {
         unusual_values::story(),
         costs::story(),
         lost_message::story(),
+        lost_directory::story(),
         Story::new(
             "twopc/contention",
             "Transactions that contend for the same keys are serializable, and all complete",

@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
 use stormglass_kit::objects::Client;
-use stormglass_kit::{Work, addresses_of, idle_traffic};
+use stormglass_kit::{RunServer, Work, addresses_of, idle_traffic};
 use stormglass_sim::NodeId;
 use stormglass_sim::chance::Stream;
 use stormglass_sim::time::sleep;
@@ -61,12 +61,22 @@ impl Cluster {
 
     /// Does the same with hosts that copy the machine in pieces of this length.
     pub(super) fn with_pieces(stage: &Stage, piece: usize, work: impl Fn(u32) -> Duration) -> Cluster {
+        Cluster::running(stage, piece, work, disk::run)
+    }
+
+    /// Does the same with a disk that this function runs.
+    pub(super) fn running(
+        stage: &Stage,
+        piece: usize,
+        work: impl Fn(u32) -> Duration,
+        run_disk: RunServer<disk::Config>,
+    ) -> Cluster {
         let base = kit::Cluster::new(stage);
         let (world, stream) = (stage.world(), stage.world().stream("cluster"));
         let count = stage.server_count(2, stream.below(2)) as u32;
         let (bugs, probe) = (base.bugs, base.probe.clone());
         let config = disk::Config { compact_after: 2000, bugs, probe, ..Default::default() };
-        let disk = kit::start_server(world, "disk", config, disk::run);
+        let disk = kit::start_server(world, "disk", config, run_disk);
         let hosts = base.start_servers("host", 0..count, host::run, |index| {
             let (hosts, probe) = (addresses_of("host", 0..count), base.probe.clone());
             host::Config { index, hosts, work: work(index), piece, bugs, probe, ..Default::default() }

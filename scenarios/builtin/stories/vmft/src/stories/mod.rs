@@ -3,6 +3,7 @@
 mod cluster;
 mod costs;
 mod joining;
+mod lost_directory;
 mod split_brain;
 
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub(super) fn stories() -> Vec<Story> {
             .sometimes("the backup failed"),
         split_brain::story(),
         joining::story(),
+        lost_directory::story(),
         Story::new(
             "vmft/lagging_backup",
             "A backup that is slower than the primary takes over promptly, with all state that clients have seen",
