@@ -12,6 +12,7 @@ mod killed;
 mod kvraft;
 mod lost_data;
 mod mapreduce;
+mod only_copy;
 mod oracles;
 mod processes;
 mod raft;

@@ -101,6 +101,10 @@ known_bugs! {
         /// Needs: a lost message, and no later update whose acknowledgement is for both.
         AcknowledgesOnce = "acknowledges-once",
             breaks "live", caught_by "chain/lost_messages";
+
+        /// Assumption: a server with an empty directory is new.
+        /// Needs: a chain whose only server restarts without its directory.
+        StartsEmpty = "starts-empty", breaks "H4 commits_are_kept", caught_by "chain/lost_directory";
     } harmless {
         /// Servers ask the tail for the version of each object, also if no update is in process.
         AlwaysAsks = "always-asks", survives "chain/swarm";

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
+use stormglass_base::admission;
 use stormglass_base::storage::journal::{self, Journal};
 use stormglass_base::storage::log::Place;
 use stormglass_sim::net::rpc::Server;
@@ -60,6 +61,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
         let address = config.address.clone();
         let mut server =
             Server::bind(&address).await.map_err(|error| ServerError::port(&address, Err(error)))?;
+        admission::answer(&mut server, &config.directory);
         let state = Rc::new(RefCell::new(protocol::Master::new(config.servers, config.bugs)));
         let (journal, writer) =
             journal::open(Place::new(&config.directory, config.compact_after), &state).await?;

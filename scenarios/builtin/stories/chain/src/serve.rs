@@ -5,9 +5,8 @@ use stormglass_chain::{admission, master, server};
 use stormglass_harness::internal::CommandResult;
 use stormglass_kit::Execute;
 use stormglass_kit::addresses::address;
-use stormglass_kit::admission::Applicant;
-use stormglass_kit::data_dir::Owner;
-use stormglass_kit::serve::{ListMember, Place, check_index, run_admitted};
+use stormglass_kit::log_output::print_warnings;
+use stormglass_kit::serve::{ListMember, Place, check_index};
 
 #[derive(Args)]
 pub(crate) struct Server {
@@ -38,11 +37,9 @@ impl Execute for Server {
         check_index(index, "--servers", &servers)?;
         let mark = format!("Server {index} of `stormglass serve chain` keeps its data here.\n");
         let config = server::Config { index, servers, master, is_apportioned: craq, ..Default::default() };
-        let applicant =
-            Applicant { id: index.into(), address: &place.listen.address, directory: &place.data };
-        let admitted = admission::of_server(applicant, &config);
-        run_admitted(applicant, &Owner { system: "chain", mark: &mark }, admitted, |address, directory| {
-            server::run(server::Config { address, directory, ..config.clone() })
+        print_warnings();
+        place.run("chain", &mark, |address, directory| {
+            admission::run_server(server::Config { address, directory, ..config })
         })
     }
 }
@@ -52,10 +49,8 @@ impl Execute for Master {
         let Master { place, servers } = self;
         let mark =
             format!("The master of `stormglass serve chain` keeps the chain here.\nServers: {servers}\n");
-        let applicant = Applicant { id: 0, address: &place.listen.address, directory: &place.data };
-        let admitted = admission::of_master(applicant, servers);
-        run_admitted(applicant, &Owner { system: "chain", mark: &mark }, admitted, |address, directory| {
-            master::run(master::Config { address, directory, servers, ..Default::default() })
+        place.run("chain", &mark, |address, directory| {
+            admission::run_master(master::Config { address, directory, servers, ..Default::default() })
         })
     }
 }

@@ -1,6 +1,6 @@
 //! The master, the servers and the clients of a story.
 
-use std::ops::Deref;
+use std::ops::{Deref, RangeInclusive};
 use std::time::Duration;
 
 use stormglass_chain::bugs::Bug;
@@ -11,7 +11,7 @@ use stormglass_chain::{master, server};
 use stormglass_harness::Stage;
 use stormglass_kit as kit;
 use stormglass_kit::objects::Client;
-use stormglass_kit::{Work, addresses_of};
+use stormglass_kit::{RunServer, Work, addresses_of};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
@@ -36,9 +36,19 @@ impl Cluster {
     /// Starts the master and at least `min` servers. All properties of `spec` are checked after every step, and the history
     /// of all clients at the end.
     pub(super) fn new(stage: &Stage, min: u64) -> Cluster {
+        Cluster::running(stage, min..=5, master::run, server::run)
+    }
+
+    /// Does the same with a number of servers from `counts`, and processes that these functions run.
+    pub(super) fn running(
+        stage: &Stage,
+        counts: RangeInclusive<u64>,
+        run_master: RunServer<master::Config>,
+        run_server: RunServer<server::Config>,
+    ) -> Cluster {
         let base = kit::Cluster::new(stage);
         let (world, stream) = (stage.world(), stage.world().stream("cluster"));
-        let count = stage.server_count(min, stream.below(6 - min));
+        let count = stage.server_count(*counts.start(), stream.below(counts.end() + 1 - counts.start()));
         // Half of the runs are CRAQ, and in some the servers differ.
         let (all_answer, differ) = (stream.below(2) == 0, stream.below(8) == 7);
         let is_apportioned: Vec<bool> =
@@ -52,9 +62,9 @@ impl Cluster {
             probe: base.probe.clone(),
             ..Default::default()
         };
-        let master = kit::start_server(world, "master", config, master::run);
+        let master = kit::start_server(world, "master", config, run_master);
         let piece = kit::some_piece(world);
-        let servers = base.start_servers("server", 0..count, server::run, |index| server::Config {
+        let servers = base.start_servers("server", 0..count, run_server, |index| server::Config {
             piece,
             index: index as u32,
             servers: addresses_of("server", 0..count),

@@ -4,6 +4,7 @@ mod cluster;
 mod costs;
 mod cut_off;
 mod failures;
+mod lost_directory;
 
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ pub(super) fn stories() -> Vec<Story> {
         cut_off::tail(),
         cut_off::head(),
         failures::story(),
+        lost_directory::story(),
         costs::story(),
         Story::new(
             "chain/lost_messages",
