@@ -133,6 +133,30 @@ fn a_server_with_a_part_of_its_log_loses_nothing_and_can_be_replaced() {
 }
 
 #[test]
+fn a_server_does_not_follow_a_cluster_that_was_founded_again() {
+    let servers = Servers::new(3);
+    let first = [1, 2, 3].map(|id| servers.start(id, ""));
+    servers.client("append kept").code(0);
+    servers.wait_until_all_run();
+    first.into_iter().for_each(Process::kill_9);
+    (1..=3).for_each(|id| servers.rename(&format!("d{id}"), &format!("unmounted{id}")));
+    let [one, two, three] = [1, 2, 3].map(|id| servers.start(id, ""));
+    servers.client("append stray").code(0);
+    servers.wait_until_all_run();
+    let mount = |id: usize, running: Process| {
+        running.kill_9();
+        servers.rename(&format!("d{id}"), &format!("stray{id}"));
+        servers.rename(&format!("unmounted{id}"), &format!("d{id}"));
+    };
+    mount(1, one);
+    servers.start(1, "").wait().code(64).stderr("were not founded together");
+    mount(2, two);
+    mount(3, three);
+    let _all = [1, 2, 3].map(|id| servers.start(id, ""));
+    servers.client("read").code(0).stdout("kept\n");
+}
+
+#[test]
 fn a_single_server_refuses_a_log_that_was_emptied_or_deleted() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start(folder.path(), "--data data");

@@ -48,6 +48,12 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 /// The tokens with which a cluster was founded, by server.
 pub type Roster = BTreeMap<ServerId, u64>;
 
+/// Returns whether two rosters are of one founding. One common token is enough, because a server that loses its
+/// directory during the founding draws another, which only some founders may see.
+pub fn is_same_founding(one: &Roster, other: &Roster) -> bool {
+    one == other || one.iter().any(|(id, token)| other.get(id) == Some(token))
+}
+
 /// What a server knows of its admission.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Admission {

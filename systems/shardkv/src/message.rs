@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use stormglass_base::admission::{Roster, is_same_founding};
 
 pub use stormglass_kv::message::{Version, Versioned};
 
@@ -286,13 +287,12 @@ pub struct Query {
 /// The identity of a replicated controller: the random tokens with which its servers were founded. It is empty for a
 /// controller that is older than these tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct ControllerId(pub Vec<u64>);
+pub struct ControllerId(pub Roster);
 
 impl ControllerId {
-    /// Returns whether both belong to one controller. One common token is enough, because a server that loses its
-    /// directory during the founding draws another, which only some founders may see.
+    /// Returns whether both belong to one controller.
     pub fn is_same(&self, other: &ControllerId) -> bool {
-        self == other || self.0.iter().any(|token| other.0.contains(token))
+        is_same_founding(&self.0, &other.0)
     }
 }
 

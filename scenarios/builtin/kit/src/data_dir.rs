@@ -98,8 +98,8 @@ pub fn own(directory: &Path, owner: &Owner<'_>) -> Result<Owned, CommandError> {
 /// Returns the error of a server that has no procedure of its own for a damaged log.
 pub fn damaged(flag: &str, error: impl Display) -> CommandError {
     CommandError::usage(format!(
-        "{flag}: {error}\n  Keep this server stopped and its directory as it is; the other servers continue if they have its \
-         data.\n  Do not restore a backup: it lacks writes that the server has acknowledged."
+        "{flag}: {error}\n  Keep this server stopped and its directory as it is. A backup lacks writes that it has \
+         acknowledged.\n  \"A damaged log\" in docs/systems/README.md says how each system can continue."
     ))
 }
 

@@ -78,8 +78,8 @@ pub enum Mistake {
 }
 
 impl Place {
-    /// Returns the place of a log without mistakes. It has a watermark on a real disk. In a world no operator touches
-    /// the files, so seeds do not pay for one.
+    /// Returns the place of a log without mistakes. It has a watermark on a real disk. The stories of the systems that use
+    /// this log do not cut or delete it, so their seeds do not pay for one.
     pub fn new(directory: &Path, compact_after: u64) -> Place {
         let directory = directory.to_owned();
         Place { directory, compact_after, has_watermark: !is_simulated(), mistakes: Vec::new() }

@@ -101,6 +101,9 @@ mod tests {
     use std::rc::Rc;
     use std::time::Duration;
 
+    use futures::FutureExt;
+    use stormglass_sim::chance::Ratio;
+    use stormglass_sim::fs::{Fault, FaultRule};
     use stormglass_sim::time::sleep;
     use stormglass_sim::{Seed, Sim};
 
@@ -144,12 +147,17 @@ mod tests {
 
     /// The log is compacted every few records, so that it often becomes shorter than its watermark was.
     #[test]
-    fn crashes_and_power_losses_are_not_taken_for_damage() {
+    fn crashes_power_losses_and_failed_syncs_are_not_taken_for_damage() {
         for seed in 0..40 {
             let outcome = Sim::new(Seed(seed)).run(|world| async move {
                 let acknowledged = Rc::new(Cell::new(0));
                 let known = acknowledged.clone();
-                let node = world.node("server", move || count(known.clone()));
+                let node = world.node("server", move || {
+                    count(known.clone())
+                        .map(|ended| assert!(matches!(ended, Err(LogError::Io { .. })), "{ended:?}"))
+                });
+                let failed_syncs = FaultRule::new(Fault::SyncError).rate(Ratio::percent(seed % 2 * 3));
+                world.disk(node, |disk| disk.fault(failed_syncs));
                 let draw = world.stream("faults");
                 for _ in 0..20 {
                     sleep(Duration::from_micros(draw.below(40_000))).await;
@@ -166,18 +174,19 @@ mod tests {
         }
     }
 
-    async fn count(acknowledged: Rc<Cell<u64>>) {
-        let found = place().read::<u64>().await.unwrap().and_then(|(mut records, _)| records.pop());
+    async fn count(acknowledged: Rc<Cell<u64>>) -> Result<(), LogError> {
+        let found = place().read::<u64>().await?.and_then(|(mut records, _)| records.pop());
         assert!(found.unwrap_or(0) >= acknowledged.get());
-        let mut log = place().write(found).await.unwrap();
+        let mut log = place().write(found).await?;
         for next in found.unwrap_or(0) + 1.. {
             if log.is_long() {
-                log.compact([next]).await.unwrap();
+                log.compact([next]).await?;
             } else {
-                log.append([next]).await.unwrap();
-                log.sync().await.unwrap();
+                log.append([next]).await?;
+                log.sync().await?;
             }
             acknowledged.set(next);
         }
+        Ok(())
     }
 }

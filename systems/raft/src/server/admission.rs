@@ -1,21 +1,17 @@
-//! How a server with an empty directory enters its cluster, and how one that has lost entries is expelled.
+//! How a server with an empty directory enters its cluster.
 //!
 //! Founders [agree that all of them are new](stormglass_base::admission). A server that joins later asks the leader,
 //! which refuses if the cluster already relies on a server of that ID, and otherwise commits an entry.
-//!
-//! A directory that was restored from a backup looks whole. Only a leader to which the server has acknowledged more can
-//! tell, and it then sends [`Forgotten`].
 
 use serde::{Deserialize, Serialize};
 use stormglass_base::admission::{self, Admission, Applicant, PAUSE, REPLY, Witnesses};
 use stormglass_base::requests;
 use stormglass_sim::net::rpc;
-use stormglass_sim::task::spawn;
 use stormglass_sim::time::{Instant, sleep};
 
 use super::{Config, Error, SubmitError};
 use crate::bugs::Bug;
-use crate::message::{Index, ServerId, Term};
+use crate::message::ServerId;
 use crate::protocol::Refusal;
 use crate::spec::Observation;
 
@@ -35,16 +31,7 @@ enum Decision {
     Unknown,
 }
 
-/// Tells a follower that it no longer has the entry at `index`, which it has acknowledged to the leader of `term`.
-#[derive(Debug, Serialize, Deserialize)]
-struct Forgotten {
-    cluster: u64,
-    id: ServerId,
-    term: Term,
-    index: Index,
-}
-
-requests! { Admit -> Decision; Forgotten -> (); }
+requests! { Admit -> Decision; }
 
 impl<S> Config<S> {
     pub(super) fn applicant(&self) -> Applicant<'_> {
@@ -98,31 +85,10 @@ async fn join<S>(config: &Config<S>) -> Option<Admission> {
     }
 }
 
-/// Sends [`Forgotten`]. If it is lost, the follower's next refusal of entries causes another.
-pub(super) fn report_forgotten<S>(config: &Config<S>, id: ServerId, term: Term, index: Index) {
-    if let Some(address) = config.peers.get(&id).cloned()
-        && !config.trusts_empty_directory
-    {
-        let request = Forgotten { cluster: config.cluster, id, term, index };
-        drop(spawn(async move { rpc::call(&address, &request, REPLY).await }));
-    }
-}
-
-/// Lets a running server, which has this admission itself, answer those that wait for theirs, and obey [`Forgotten`].
+/// Lets a running server, which has this admission itself, answer those that wait for theirs.
 pub(super) fn serve<S>(server: &mut rpc::Server, config: &Config<S>, own: Admission) {
     admission::answer(server, &config.storage.directory);
-    let (own_cluster, own_id, queue) = (config.cluster, config.protocol.id, config.door.clone());
-    let (door, admitted_at) = (queue.clone(), own.entry);
-    server.on(move |_, Forgotten { cluster, id, term, index }| {
-        // A late message may be meant for the server that this one has replaced.
-        if (cluster, id) == (own_cluster, own_id) && (term, index) >= admitted_at {
-            door.condemn(format!(
-                "this server has acknowledged entry {index} to the leader of term {term}, and no longer has it, as if \
-                 the directory were an old copy"
-            ));
-        }
-        std::future::ready(())
-    });
+    let (own_cluster, queue) = (config.cluster, config.door.clone());
     server.on(move |_, Admit { cluster, id }| {
         let (queue, roster) = (queue.clone(), own.roster.clone());
         async move {

@@ -15,7 +15,7 @@ use super::mailbox::{Receiver, Sender};
 use super::proposal_queue::{Call, Caller, Callers, Event};
 use super::shared::Shared;
 use super::transport::Transport;
-use super::{Config, Error, StateMachine, SubmitError, admission};
+use super::{Config, Error, StateMachine, SubmitError, wrong_directory};
 use crate::bugs::{Bug, Bugs};
 use crate::message::{Entry, Index, InstallSnapshot, Reply, Request, ServerId, Term};
 use crate::protocol::{Answer, Effects, Input, Persist, Refusal, Role, SendChunk};
@@ -203,7 +203,13 @@ impl<S: StateMachine> EventLoop<S> {
             self.broken.get_or_insert(broken);
         }
         if let Some(((follower, index), term)) = effects.forgotten.take().zip(self.leads) {
-            admission::report_forgotten(&self.config, follower, term, index);
+            wrong_directory::report_forgotten(
+                &self.config,
+                follower,
+                term,
+                index,
+                self.shared.roster.clone(),
+            );
         }
         take_each(&mut effects.send_early, |(to, request)| self.transport.send(to, request));
         take_each(&mut effects.persist, |change| self.persist.push(change));

@@ -27,6 +27,7 @@ mod shared;
 #[cfg(test)]
 mod tests;
 mod transport;
+mod wrong_directory;
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -156,8 +157,8 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
     let _stopped = ReportStop(probe, id);
     let started = Instant::now();
     let raft = start_protocol(&config, &mut found);
-    let admitted = admitted.unwrap_or_default();
-    let shared = Rc::new(Shared::new(id, raft, config.storage.clone(), admitted.roster.clone()));
+    let admission = admitted.clone().unwrap_or_default();
+    let shared = Rc::new(Shared::new(id, raft, config.storage.clone(), admission.roster.clone()));
     let replica = Rc::new(Replica { machine: RefCell::new((config.machine)()), applied: Cell::new(0) });
     if let Some(snapshot) = &found.snapshot {
         applier::restore(&config, &replica, snapshot)?;
@@ -165,7 +166,8 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
 
     let (events, waiting) = mailbox(config.queue.max(1));
     transport::serve(&mut server, config.cluster, id, &events);
-    admission::serve(&mut server, &config, admitted);
+    admission::serve(&mut server, &config, admission);
+    admitted.iter().for_each(|own| wrong_directory::serve(&mut server, &config, own));
     (config.serve)(&mut server, &config.door);
     let transport =
         Rc::new(Transport::new(config.cluster, id, &config.peers, config.patience, events.clone()));
@@ -179,6 +181,11 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
         let error = port_error(closed.unwrap_or_else(|| io::Error::other("the port was closed")));
         errors.send(Event::Failed(error));
     });
+    // Only now, so that two servers which start together answer each other.
+    if let Some(own) = &admitted {
+        let members = shared.raft.borrow().configuration().clone();
+        wrong_directory::check_members(&config, &members, &own.roster).await?;
+    }
     let event_loop =
         EventLoop::new(config.clone(), shared.clone(), replica, storage, transport, work, started);
     let _open = config.door.open(events, shared);

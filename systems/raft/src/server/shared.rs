@@ -16,7 +16,7 @@ pub(super) struct Shared {
     pub(super) raft: RefCell<Raft>,
     pub(super) log_bytes: Cell<u64>,
     pub(super) storage: storage::Config,
-    roster: Roster,
+    pub(super) roster: Roster,
     /// The snapshot that was last sent in chunks.
     sending: RefCell<Option<Rc<Snapshot>>>,
 }

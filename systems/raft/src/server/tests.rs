@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use stormglass_base::admission::Roster;
 use stormglass_sim::net::{Bandwidth, LinkConfig};
 use stormglass_sim::sync::oneshot;
 use stormglass_sim::task::spawn;
@@ -64,8 +65,8 @@ impl Fixture {
         let meta = SnapshotMeta { last_index: snapshot, last_term: snapshot.min(1), config: members };
         let recovered = Recovered { snapshot: meta, ..Recovered::default() };
         let raft = Raft::new(config.protocol.clone(), recovered, Duration::ZERO, Box::new(rand::below));
-        let (storage, _) = Storage::open(config.storage.clone(), config.protocol.bugs).await.unwrap();
-        let shared = Rc::new(Shared::new(1, raft, config.storage.clone()));
+        let (storage, _) = Storage::open(config.storage.clone(), config.protocol.bugs, true).await.unwrap();
+        let shared = Rc::new(Shared::new(1, raft, config.storage.clone(), Roster::new()));
         let replica = Rc::new(Replica { machine: RefCell::new(Idle), applied: Cell::new(snapshot) });
         let (events, arriving) = mailbox(usize::MAX);
         let transport = Rc::new(Transport::new(0, 1, &config.peers, config.patience, events.clone()));
@@ -182,7 +183,7 @@ fn follower_asked_to_remove_committed_entries_stops() {
         let error = ended.await.unwrap();
         let text = error.to_string();
         assert!(text.contains("server 3") && text.contains("up to 1 are committed"), "{text}");
-        let (_, found) = Storage::open(storage, Bugs::NONE).await.unwrap();
+        let (_, found) = Storage::open(storage, Bugs::NONE, true).await.unwrap();
         assert_eq!(found.recovered.entries, entries(1), "the entry is still on disk");
     });
 }

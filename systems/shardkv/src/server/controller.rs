@@ -101,11 +101,12 @@ fn serve_polls(
                 Reply::Refused => return Some(Reply::Refused),
                 Reply::Unknown => return Some(Reply::Unknown),
             };
-            let id = ControllerId(raft.roster()?.into_values().collect());
+            let id = ControllerId(raft.roster()?);
             let is_stranger = follows.is_some_and(|known| !known.is_same(&id));
             if is_stranger && config.num == 0 && !bugs.has(Bug::FollowsAnyController) {
                 raft.condemn(format!(
-                    "this controller is new, but group {gid} has followed one with another directory at this address"
+                    "this controller is new, but group {gid} has followed one with another directory at this address. Stop \
+                     all servers of the controller. If it is meant to be new, also stop that group, and empty this directory"
                 ));
             }
             Some(Reply::Done((id, config)))

@@ -6,13 +6,15 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use clap::Args;
+use stormglass_base::storage::log::Place;
 use stormglass_harness::internal::{CommandError, CommandResult};
 use stormglass_kit::Execute;
 use stormglass_kit::data_dir::{Owned, Owner, damaged, own};
 use stormglass_kit::serve::{Listen, ensure_free, run};
 use stormglass_kv::log;
-use stormglass_kv::protocol::wal;
+use stormglass_kv::protocol::Record;
 use stormglass_kv::server::{self, Storage};
+use stormglass_sim::real;
 
 #[derive(Args)]
 pub(crate) struct Serve {
@@ -58,12 +60,12 @@ fn keep_torn_tail(directory: &Path, log: &Path) -> Result<(), CommandError> {
     let shown = log.display();
     let data = directory.display();
     let wrong = |error: io::Error| CommandError::usage(format!("--data {data}: {shown}: {error}"));
-    if !log.try_exists().map_err(wrong)? {
+    let read = real::block_on(async { Place::new(directory, 0).read::<Record>().await })?;
+    let Some((_, length)) = read.map_err(|error| damaged(&format!("--data {data}"), error))? else {
         return Ok(());
-    }
+    };
     let bytes = fs::read(log).map_err(wrong)?;
-    let content = wal::decode(&bytes).map_err(|error| damaged(&format!("--data {data}: {shown}"), error))?;
-    let torn = bytes.len() as u64 - content.length;
+    let torn = bytes.len() as u64 - length;
     if torn > 0 {
         let copy = directory.join("log.torn");
         fs::write(&copy, &bytes).map_err(wrong)?;

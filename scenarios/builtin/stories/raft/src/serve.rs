@@ -182,7 +182,7 @@ fn advice(first_step: &str, id: ServerId, others: &[String]) -> String {
     }
     let servers = others.join(",");
     format!(
-        "{advice}\n  If its data is gone, start the other servers, and replace this one:\n    \
+        "{advice}\n  If its data is gone, and a majority of the servers have theirs, start these and replace this one:\n    \
          stormglass client raft --servers {servers} members remove {id}\n    \
          start it with --join, without --voters, and with an empty --data\n    \
          stormglass client raft --servers {servers} members add {id}\n    \

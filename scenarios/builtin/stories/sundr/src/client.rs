@@ -124,8 +124,7 @@ impl Client {
         match error {
             Error::Unanswered => self.server.no_answer(consequence),
             Error::Alarm(_) => print_result(&error.to_string(), UNKNOWN),
-            Error::Denied(_) => Err(CommandError::usage(error.to_string())),
-            Error::Log(_) => Err(CommandError::Internal(error.to_string())),
+            Error::Denied(_) | Error::Log(_) => Err(CommandError::usage(error.to_string())),
         }
     }
 }
