@@ -109,9 +109,9 @@ impl Process {
         assert_eq!(self.child.wait().unwrap().signal(), Some(9), "{}", self.line);
     }
 
-    /// Sends SIGINT, as Ctrl-C does.
+    /// Asks the process to end. The tests may run as a background job, which ignores the SIGINT of Ctrl-C.
     pub(crate) fn interrupt(&self) {
-        let status = Command::new("kill").args(["-INT", &self.child.id().to_string()]).status().unwrap();
+        let status = Command::new("kill").args(["-TERM", &self.child.id().to_string()]).status().unwrap();
         assert!(status.success(), "not running: {}", self.line);
     }
 

@@ -134,3 +134,35 @@ fn a_load_replaces_no_history() {
     Process::start(folder.path(), &line).wait().code(64).stderr("the file exists, and is not replaced");
     assert_eq!(std::fs::read_to_string(folder.path().join("own.jsonl")).unwrap(), own);
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn each_signal_ends_a_load_with_its_history_unless_it_is_ignored() {
+    use std::process::{Command, Stdio};
+
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, address) = (folder.path(), free_address());
+    let _server = Process::start(folder, &format!("serve raft --id 1 --peers 1={address} --data d"));
+    let client = format!("client raft --servers {address}");
+    let appends = || Process::start(folder, &format!("{client} read")).wait().out.lines().count();
+    for (signal, ignored) in [("INT", "HUP"), ("TERM", "INT"), ("HUP", "TERM")] {
+        let mut command = Command::new("env");
+        command.args([
+            "--default-signal",
+            &format!("--ignore-signal={ignored}"),
+            env!("CARGO_BIN_EXE_stormglass"),
+        ]);
+        command
+            .args(format!("{client} load --clients 1 --pause 20ms --time 1m --history {signal}").split(' '));
+        let mut load = command.current_dir(folder).stdout(Stdio::null()).spawn().unwrap();
+        for name in [ignored, signal] {
+            let before = appends();
+            until("further appends", || (appends() > before + 5).then_some(()));
+            assert!(
+                Command::new("kill").args(["-s", name, &load.id().to_string()]).status().unwrap().success()
+            );
+        }
+        assert!(load.wait().unwrap().success(), "{signal}");
+        assert!(fs::read_to_string(folder.join(signal)).unwrap().lines().count() > 10, "{signal}");
+    }
+}

@@ -15,11 +15,10 @@ use stormglass_checker::format::fields::Lines;
 use stormglass_checker::format::jsonl::{self, OperationOf};
 use stormglass_checker::models::kv::Kv;
 use stormglass_harness::internal::{
-    CommandError, FileKind, Stopwatch, command_line, duration, is_stdout, output_file, print_line, span,
-    write_output,
+    CommandError, FileKind, Stopwatch, command_line, duration, interrupt, is_stdout, output_file, print_line,
+    span, write_output,
 };
 use stormglass_sim::rand::{below, random_u64};
-use stormglass_sim::signal::ctrl_c;
 use stormglass_sim::task::JoinSet;
 use stormglass_sim::time::sleep;
 
@@ -178,12 +177,9 @@ impl Load {
     }
 }
 
-/// Waits for all workers, or for Ctrl-C. Operations in progress then stay open in the history.
+/// Waits for all workers, or for a signal. Operations in progress then stay open in the history.
 async fn finish(mut workers: JoinSet<()>) -> Result<(), CommandError> {
-    stormglass_sim::select! {
-        done = join_all(&mut workers) => done?,
-        _ = ctrl_c() => {}
-    }
+    interrupt::until(join_all(&mut workers)).await.transpose()?;
     workers.shutdown().await;
     Ok(())
 }

@@ -1,12 +1,10 @@
 //! `stormglass client kv`: reads and writes keys, takes locks.
 
-use std::pin::pin;
 use std::time::{Duration, SystemTime};
 
 use clap::{Args, Subcommand};
-use futures::{FutureExt, poll};
 use stormglass_checker::models::versioned_kv::VersionedKv;
-use stormglass_harness::internal::{CommandError, CommandResult, print_line};
+use stormglass_harness::internal::{CommandError, CommandResult, interrupt, print_line};
 use stormglass_kit::Execute;
 use stormglass_kit::client::{NO, OneServer, UNKNOWN, print_result};
 use stormglass_kit::load::{LoadCommand, VersionedClerk, VersionedWorker};
@@ -15,7 +13,6 @@ use stormglass_kv::lock::{self, Lock};
 use stormglass_kv::protocol::PutError;
 use stormglass_kv::spec::{self, Probe};
 use stormglass_sim::real;
-use stormglass_sim::signal::ctrl_c;
 use stormglass_sim::time::{sleep, system_now, timeout};
 
 #[derive(Args)]
@@ -111,14 +108,10 @@ impl Client {
             );
             return print_result(&text, UNKNOWN);
         };
-        let mut interrupted = pin!(ctrl_c().fuse());
-        // The first poll installs the handler. From the next line on, the user may press Ctrl-C.
-        _ = poll!(interrupted.as_mut());
+        // From the next line on, the user may press Ctrl-C.
+        interrupt::listen();
         print_line(&format!("held as {} from {}", grant.id(), since_1970()?))?;
-        stormglass_sim::select! {
-            () = sleep(hold) => {}
-            _ = interrupted => {}
-        }
+        interrupt::until(sleep(hold)).await;
         let until = since_1970()?;
         if timeout(self.target.timeout.patience, lock.release(grant)).await.is_err() {
             return self.target.no_answer(&format!("held until {until}, perhaps longer"));

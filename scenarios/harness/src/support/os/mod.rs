@@ -27,7 +27,7 @@ pub struct FileId {
 /// A signal for a child process.
 #[derive(Clone, Copy, Debug)]
 pub enum Signal {
-    /// Interrupts it, as Ctrl-C does.
+    /// Asks it to end. This is SIGTERM, since the background jobs of a shell ignore SIGINT.
     Interrupt,
     /// Suspends it.
     Stop,

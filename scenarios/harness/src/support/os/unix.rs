@@ -116,7 +116,7 @@ pub(crate) fn fatal_signal(status: ExitStatus) -> Option<i32> {
 /// Sends a signal to a child process.
 pub fn send_signal(child: &Child, signal: Signal) -> io::Result<()> {
     let signal = match signal {
-        Signal::Interrupt => process::Signal::INT,
+        Signal::Interrupt => process::Signal::TERM,
         Signal::Stop => process::Signal::STOP,
         Signal::Continue => process::Signal::CONT,
     };
