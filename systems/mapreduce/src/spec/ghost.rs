@@ -86,6 +86,8 @@ pub enum Observation {
         /// The content; `None`: the file does not exist.
         content: Option<Vec<u8>>,
     },
+    /// The story has given an input other content.
+    InputReplaced,
     /// The story is about to remove or change an output file.
     Damaging {
         /// The reduce task.
@@ -148,6 +150,7 @@ pub struct Ghost {
     outputs: BTreeSet<(u32, Vec<u8>)>,
     committing: BTreeSet<u32>,
     visible: BTreeMap<u32, Vec<u8>>,
+    has_replaced_input: bool,
     damaged: BTreeSet<u32>,
     found_lost: BTreeSet<u32>,
     heard: BTreeMap<WorkerId, Duration>,
@@ -198,6 +201,11 @@ impl Ghost {
     /// Returns whether an attempt has committed its output.
     pub fn was_committed(&self, reduce: u32) -> bool {
         self.committing.contains(&reduce)
+    }
+
+    /// Returns whether the story has given an input other content.
+    pub fn has_replaced_input(&self) -> bool {
+        self.has_replaced_input
     }
 
     /// Returns whether the story has removed or changed an output file.
@@ -368,6 +376,7 @@ impl probe::Ghost for Ghost {
                 Some(content) => _ = self.visible.insert(reduce, content),
                 None => _ = self.visible.remove(&reduce),
             },
+            Observation::InputReplaced => self.has_replaced_input = true,
             Observation::Damaging { reduce } => _ = self.damaged.insert(reduce),
             Observation::FoundLost { reduce } => _ = self.found_lost.insert(reduce),
             Observation::JobDone { .. } => self.counts.done += 1,

@@ -35,10 +35,23 @@ pub const ALL: [(&str, Property); 9] = [
 ];
 
 /// I1: when the job is done, its output is that of a sequential run (§3.3, for deterministic map and reduce
-/// functions).
+/// functions). Unless the story has touched them, the files are right as soon as the last task is completed, even if the
+/// job then stops.
 pub fn output_is_sequential(past: &Ghost, seen: &Observation) -> Result<(), String> {
-    let (Observation::JobDone { .. }, Some(expected)) = (seen, past.expected()) else { return Ok(()) };
-    expected.output.iter().try_for_each(|(reduce, expected)| {
+    let is_done = match seen {
+        Observation::JobDone { .. } => true,
+        Observation::Recorded(LogRecord::Completed { task: Task::Reduce(last), .. })
+            if !past.has_replaced_input()
+                && (0..past.reduces())
+                    .all(|reduce| reduce == *last || past.winner(Task::Reduce(reduce)).is_some()) =>
+        {
+            false
+        }
+        _ => return Ok(()),
+    };
+    let Some(expected) = past.expected() else { return Ok(()) };
+    let mut outputs = expected.output.iter().filter(|(reduce, _)| is_done || !past.was_damaged(**reduce));
+    outputs.try_for_each(|(reduce, expected)| {
         // A missing output violates I6.
         let found = past.visible(*reduce).unwrap_or(expected);
         ensure(found == expected, || {

@@ -132,6 +132,7 @@ impl Cluster {
         let mut replacement = content.to_ascii_uppercase();
         replacement.extend(self.stage.setting("added to the input", ["", "", "sea\n"]).bytes());
         let is_renamed = self.stage.setting("input is renamed over", [true, false]);
+        self.probe.observe(|| Observation::InputReplaced);
         self.seen.changed_input.replace(Some(path.clone()));
         for &node in self.workers.iter().chain([&self.store]) {
             if is_renamed {
