@@ -217,7 +217,7 @@ fn workers_join_by_address_and_share_no_disk() {
     assert!(codes.contains(&Some(0)) && codes.iter().all(|code| matches!(code, Some(0 | 1))), "{codes:?}");
     for said in said.into_iter().filter(|said| said.code == Some(0)) {
         let joined = format!("of the coordinator at {address}: wc, ");
-        said.stderr("joined job ").stderr(&joined).stderr("the job is done");
+        said.stderr("joined job ").stderr(&joined).stderr("the job has ended");
     }
     assert_eq!(output(folder, "out", 2), word_counts(&files));
 }

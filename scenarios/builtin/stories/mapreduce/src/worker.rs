@@ -114,7 +114,8 @@ impl Worker {
         match ended {
             Some(Ok(())) => {
                 if !self.near {
-                    print_note("the job is done");
+                    // Only the coordinator knows whether it has succeeded.
+                    print_note("the job has ended");
                 }
                 Ok(0)
             }
