@@ -291,7 +291,7 @@ impl CheckSpec {
         result.remarks.extend(remarks);
         let violations =
             assessment.failures.iter().chain(&assessment.further).filter(|it| it.verdict == Verdict::Safety);
-        Ok(FileResult { signatures: violations.map(|it| it.identity.key()).collect(), ..result })
+        Ok(FileResult { signatures: violations.map(|it| it.key()).collect(), ..result })
     }
 }
 

@@ -74,7 +74,7 @@ struct Kind {
 /// Counts the failures of a run.
 fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) {
     for failure @ Failure { identity, .. } in &outcome.failures {
-        let key = identity.key();
+        let key = failure.key();
         let is_test = matches!(identity, FailureSignature::Test { .. });
         let name = match identity {
             FailureSignature::Test { name, .. } => name.clone(),
@@ -93,7 +93,7 @@ fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) {
             None => kinds.push(Kind {
                 program: command.program.clone(),
                 key,
-                id: identity.id(),
+                id: failure.id(),
                 name,
                 is_test,
                 seeds: vec![outcome.seed],
@@ -225,10 +225,7 @@ impl Exec {
         // A test that always fails is not the flaky one.
         kinds.order_by_key(|kind| (kind.seeds.len() == done.len(), kind.seeds[0], kind.name.clone()));
         let is_known = |kind: &Kind| {
-            failures[&kind.seeds[0]]
-                .failures
-                .iter()
-                .any(|it| it.identity.key() == kind.key && programs.knows(it))
+            failures[&kind.seeds[0]].failures.iter().any(|it| it.key() == kind.key && programs.knows(it))
         };
         let unexpected = Vec::from_iter(kinds.iter_mut().filter(|kind| !is_known(kind)).take(SAVED));
         for (index, kind) in unexpected.into_iter().enumerate() {

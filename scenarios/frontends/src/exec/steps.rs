@@ -150,7 +150,7 @@ impl Steps {
         if has_succeeded || checks_unfinished {
             self.run_script(host, Step::Check { has_succeeded }, &story).await?;
         }
-        let is_usual = |_: &ProcessEnd, failure: &Failure| of_second_run.contains(&failure.identity.key());
+        let is_usual = |_: &ProcessEnd, failure: &Failure| of_second_run.contains(&failure.key());
         host.run(Step::SecondRun).await.judge(&story, &is_usual)?;
         // Even if the program has refused as it does when its work is done, that work must now be done.
         if self.check.is_some() {

@@ -71,7 +71,7 @@ fn ids(table: &str, lines: &[Value]) -> BTreeSet<String> {
     let failures = found.failures.iter().chain(&found.further);
     failures
         .inspect(|it| assert_eq!(it.verdict, Verdict::Safety, "{table}: {it:?}"))
-        .map(|it| it.identity.id())
+        .map(|it| it.id())
         .collect()
 }
 

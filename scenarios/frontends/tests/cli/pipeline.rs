@@ -272,7 +272,7 @@ impl Reported {
     fn of(finished: &Finished) -> Reported {
         let json: Value = serde_json::from_str(&finished.out).expect(&finished.err);
         let run = from_value::<RunResult>(json.clone());
-        let of_run = run.iter().flat_map(|run| &run.failures).map(|it| it.identity.id());
+        let of_run = run.iter().flat_map(|run| &run.failures).map(|it| it.id());
         let signatures = json[0]["signatures"].as_array().into_iter().flatten();
         let of_file = signatures.map(|it| format!("{:.10}", hash_text(it.as_str().unwrap().as_bytes())));
         let notes =

@@ -309,14 +309,13 @@ pub(crate) fn file_name(request: &RunRequest, overrides: &Overrides, until_ns: O
 
 /// Returns the ids of a run's failures.
 pub(crate) fn ids_of(outcome: &RunResult) -> Vec<String> {
-    outcome.failures.iter().map(|failure| failure.identity.id()).collect()
+    outcome.failures.iter().map(|failure| failure.id()).collect()
 }
 
 /// Returns the path for a finding with the failures `ids`. That is `usual`, unless this would replace the finding of
 /// another failure: then the first id becomes part of the name.
 pub(crate) fn free_path(usual: PathBuf, ids: &[String]) -> PathBuf {
-    let is_covered =
-        |old: SavedRun| old.failures().iter().all(|failure| ids.contains(&failure.identity.id()));
+    let is_covered = |old: SavedRun| old.failures().iter().all(|failure| ids.contains(&failure.id()));
     let is_free = |path: &PathBuf| !path.is_file() || SavedRun::load(path).is_ok_and(is_covered);
     let name = usual.file_name().unwrap_or_default().to_string_lossy();
     let endings = [".min.json", ".other.json", ".json"];

@@ -74,7 +74,7 @@ impl Campaign {
         outcome.file = (!run.original_request().is_plain()).then(|| path.display().to_string());
         let regressions: Vec<_> =
             fixed.iter().flat_map(|old| outcome.recurrences(old, Tolerance::OtherBuild)).collect();
-        tally.regressions.extend(regressions.iter().map(|failure| failure.identity.key()));
+        tally.regressions.extend(regressions.iter().map(|failure| failure.key()));
         let has_unknown = outcome.failures.iter().any(|failure| known.entry(failure, &run.story).is_none());
         if !regressions.is_empty() || has_unknown {
             report(CampaignEvent::Failure(&outcome, &outcome.reference()))?;

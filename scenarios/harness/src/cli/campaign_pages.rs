@@ -23,7 +23,7 @@ pub(super) fn write_pages(
     stories: &Catalog,
     workers: Workers,
 ) -> CommandResult<()> {
-    let key = |it: &FailureReport<'_>| [it.replay.clone(), it.failure.identity.key()];
+    let key = |it: &FailureReport<'_>| [it.replay.clone(), it.failure.key()];
     let mut pages = BTreeMap::new();
     for failure in overview.failures().map(|it| &it.report).take(MAX_FAILURE_PAGES) {
         // These reports need further runs, for which an early end leaves no time.
@@ -53,7 +53,7 @@ fn write_failure(
         (Some(file), None) => SavedRun::load(Path::new(file)).map_err(CommandError::Usage)?.request(),
         _ => RunRequest::of(outcome),
     };
-    let id = failure.identity.id();
+    let id = failure.id();
     let suffix = if outcome.failures.first() == Some(failure) { String::new() } else { format!("-{id}") };
     let name = format!("{}{suffix}.html", request.name());
     let budget = ShrinkBudget { budget: SHRINK_RUNS_PER_PAGE, ..default_budget(outcome.profile, workers) };

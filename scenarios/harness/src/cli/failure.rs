@@ -49,7 +49,7 @@ impl FailureJob<'_> {
     /// Does the job. `progress` gets each smaller size.
     pub(crate) fn handle(self, progress: &mut dyn FnMut(&RunSize)) -> CommandResult<HandledFailure> {
         let Self { stories, mut request, focus, budget, finding: file, mut reference, page } = self;
-        let (ids, limits) = (Vec::from_iter(focus.map(|it| it.identity.id())), budget.workers.limits());
+        let (ids, limits) = (Vec::from_iter(focus.map(|it| it.id())), budget.workers.limits());
         let shrunk =
             (!budget.time.amount().is_zero()).then(|| shrink(request.clone(), &ids, &budget, progress));
         let (mut summary, mut finding) = (None, None);

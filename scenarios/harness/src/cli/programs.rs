@@ -199,10 +199,10 @@ impl ExecCampaign {
         for (program, story) in overview.stories.iter_mut().enumerate() {
             story.name = &self.plan.stories[program];
             for failure in &mut story.failures {
-                failure.finding = self.findings[program].get(&failure.report.failure.identity.key()).cloned();
+                failure.finding = self.findings[program].get(&failure.report.failure.key()).cloned();
                 if let Some(extent) = &self.extent {
                     // All trials have the same seed, so their faults take its place.
-                    failure.facts[0] = format!("id {}", failure.report.failure.identity.id());
+                    failure.facts[0] = format!("id {}", failure.report.failure.id());
                     failure.facts.extend(extent.causes(failure.report.failure));
                 }
                 failure.replays = vec![repeat(program, failure.report.outcome.seed)];

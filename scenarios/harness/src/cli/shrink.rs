@@ -248,7 +248,7 @@ impl ShrinkCommand {
     /// Returns the ids of the failures that shrinking must preserve: that of `--failure`, or else the finding's. Fails if
     /// the run lacks them, to avoid shrinking a different bug.
     fn ids_to_keep(&self, subject: &SelectedRun) -> CommandResult<Vec<String>> {
-        let id_of = |failure: &Failure| failure.identity.id();
+        let id_of = |failure: &Failure| failure.id();
         let rerun = || repeat(subject.request.clone(), self.workers.limits());
         if let Some(wanted) = &self.failure {
             let failures = rerun()?.failures;

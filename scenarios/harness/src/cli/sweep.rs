@@ -79,7 +79,7 @@ impl ExecCampaign {
                 open[site] -= 1;
             }
             for failure in &outcome.failures {
-                failed.entry(failure.identity.key()).or_default().insert(request.tag, trial.clone());
+                failed.entry(failure.key()).or_default().insert(request.tag, trial.clone());
             }
             let text = self.count(&outcome);
             progress.step_and(|| format!("{} failed", report::VerdictCounts::of(&self.tallies).failed));

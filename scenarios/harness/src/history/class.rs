@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn a_violated_level_keeps_the_key_that_users_have_stored() {
-        let key = |producer, level| CheckRules::new(producer, None, level).violated("why").identity.key();
+        let key = |producer, level| CheckRules::new(producer, None, level).violated("why").key();
         let of_story_files = [
             (Level::Sequential, "sequentially consistent"),
             (Level::Convergence, "convergent"),

@@ -45,6 +45,16 @@ impl Failure {
         Failure { verdict, violation, identity, former: None }
     }
 
+    /// Returns the text by which failures are compared.
+    pub fn key(&self) -> String {
+        self.identity.key()
+    }
+
+    /// Returns the short name by which users refer to this failure.
+    pub fn id(&self) -> String {
+        self.identity.id()
+    }
+
     /// Returns the failure with another signature.
     pub fn identified_as(self, identity: FailureSignature) -> Failure {
         Failure { identity, ..self }

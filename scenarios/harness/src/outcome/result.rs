@@ -231,10 +231,10 @@ impl RunResult {
         earlier: &Failure,
         tolerance: Tolerance,
     ) -> impl Iterator<Item = &Failure> {
-        let is_other_bug = |id: String| self.rules.known.contains(&id) && id != earlier.identity.id();
-        self.failures.iter().filter(move |failure| {
-            earlier.recurs_as(failure, tolerance) && !is_other_bug(failure.identity.id())
-        })
+        let is_other_bug = |id: String| self.rules.known.contains(&id) && id != earlier.id();
+        self.failures
+            .iter()
+            .filter(move |failure| earlier.recurs_as(failure, tolerance) && !is_other_bug(failure.id()))
     }
 
     /// Returns the result with only one of its failures, for a report about that failure.

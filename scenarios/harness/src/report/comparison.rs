@@ -48,7 +48,7 @@ impl<'a> StoryOverview<'a> {
             return;
         }
         let mut facts =
-            vec![format!("id {}, earlier in {}", report.failure.identity.id(), rate(&report, earlier_runs))];
+            vec![format!("id {}, earlier in {}", report.failure.id(), rate(&report, earlier_runs))];
         // A failure that only the corpus had has no rate.
         if let Some(group) = report.runs {
             let chance = 100.0 * (1.0 - group.count as f64 / earlier_runs as f64).powf(runs as f64);

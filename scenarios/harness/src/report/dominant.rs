@@ -35,7 +35,7 @@ pub(super) fn warning(report: &FailureReport<'_>, tally: &StoryTally) -> Option<
         Some((_, way)) => format!("All its runs had {way}"),
         None => "`shrink` shows what it needs".to_owned(),
     };
-    let (id, runs) = (&report.failure.identity.id(), &counted(tally.runs, "run"));
+    let (id, runs) = (&report.failure.id(), &counted(tally.runs, "run"));
     let [count, checked] =
         &[group.count, tally.runs.saturating_sub(tally.ended_early)].map(|it| it.to_string());
     Some(Remark::DominantFailure { id, count, runs, checked, advice }.to_string())

@@ -169,7 +169,7 @@ impl<'a> StoryOverview<'a> {
 impl<'a> FailureOverview<'a> {
     /// Describes a failure that some of a story's `runs` runs had. `findings` is the folder of the saved runs.
     pub(super) fn new(report: FailureReport<'a>, runs: u64, findings: Option<&Path>) -> FailureOverview<'a> {
-        let mut facts = vec![format!("id {}, in {}", report.failure.identity.id(), rate(&report, runs))];
+        let mut facts = vec![format!("id {}, in {}", report.failure.id(), rate(&report, runs))];
         facts[0].extend(report.runs.map(|group| seed_list(&group.seeds, group.count)));
         facts.extend(acceptance(&report));
         facts.extend(report.known_rate.map(|rate| threshold(rate, runs)));

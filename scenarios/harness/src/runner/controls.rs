@@ -38,7 +38,7 @@ impl Rehearsed {
     fn of(run: &RunResult) -> Self {
         Self {
             controls: run.as_controls(),
-            failures: run.failures.iter().map(|failure| failure.identity.key()).collect(),
+            failures: run.failures.iter().map(|failure| failure.key()).collect(),
             is_complete: run.is_complete(),
             is_cut_short: run.is_cut_short() || run.digest.is_none(),
             has_crashed: run.failures.iter().any(|failure| match &failure.identity {

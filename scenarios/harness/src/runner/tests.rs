@@ -135,7 +135,7 @@ fn no_failure_or_outage_vanishes_without_a_printed_excuse() {
             RunRequest { trace: Some(trace.path().into()), ..RunRequest::new("story", 2 + case, None) };
         // A known failure does not end the search for others, so these seeds get the most executions.
         let known = all_failures().into_iter().filter(|_| case.is_multiple_of(4));
-        request.rules.known.extend(known.take(case as usize % 7).map(|failure| failure.identity.id()));
+        request.rules.known.extend(known.take(case as usize % 7).map(|failure| failure.id()));
         let (merged, all) = run(request, |request| invent(request, case, false));
 
         let warns = |text: &str| merged.tested.notes.keys().any(|note| note.contains(text));
@@ -181,7 +181,7 @@ fn an_unrelated_known_failure_changes_nothing_else() {
     for case in 0..3000 {
         let [quiet, noisy] = [false, true].map(|is_noisy| {
             let mut request = RunRequest::new("story", 2 + case, None);
-            request.rules.known.extend(is_noisy.then(|| noise().identity.id()));
+            request.rules.known.extend(is_noisy.then(|| noise().id()));
             let (mut merged, _) = run(request, |request| invent(request, case, is_noisy));
             merged.failures.retain(|failure| *failure != noise());
             (merged.failures, merged.controls, merged.tested.notes)
@@ -198,7 +198,7 @@ fn a_setup_is_unrepeatable_only_if_the_second_time_adds_a_failure() {
     {
         let mut request = RunRequest::new("story", 2, None);
         request.keep(Condition::FormingCluster);
-        request.rules.known.insert(noise().identity.id());
+        request.rules.known.insert(noise().id());
         let (merged, _) = run(request, |request| {
             let is_twice = request.rehearsal.as_ref().is_some_and(|plan| plan.repeats_setup);
             result(request, [noise()].into_iter().chain(added.clone().filter(|_| is_twice)).collect())

@@ -30,7 +30,7 @@ impl SweepExtent {
 
     /// Returns a line for each kind of fault that has caused a failure, with its first place.
     pub(crate) fn causes(&self, failure: &Failure) -> Vec<String> {
-        let trials = || self.failed.get(&failure.identity.key()).into_iter().flat_map(BTreeMap::values);
+        let trials = || self.failed.get(&failure.key()).into_iter().flat_map(BTreeMap::values);
         let line = |kind: Kind| {
             let of_kind = || trials().filter(|trial| trial.kind == kind);
             let (first, count) = (of_kind().next()?, of_kind().count() as u64);

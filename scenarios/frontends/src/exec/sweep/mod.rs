@@ -123,7 +123,7 @@ impl Exec {
         campaign
             .warnings
             .extend(warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text.to_owned())));
-        let of_second_run = whole.failures.iter().map(|failure| failure.identity.key()).collect();
+        let of_second_run = whole.failures.iter().map(|failure| failure.key()).collect();
         Ok(Some((SweepRun::Trial { checks_unfinished, of_second_run }, survey.plan(&SWEPT_KINDS))))
     }
 
@@ -171,9 +171,9 @@ impl Exec {
 /// Counts the failures of a trial. The first trial of a failure becomes its finding.
 fn add(groups: &mut Groups, campaign: &ExecCampaign, index: usize, trial: &SiteTrial, outcome: &RunResult) {
     for failure in &outcome.failures {
-        let group = groups.entry(failure.identity.key()).or_insert_with(|| Group {
+        let group = groups.entry(failure.key()).or_insert_with(|| Group {
             name: failure_title(failure, outcome),
-            id: failure.identity.id(),
+            id: failure.id(),
             trials: 0,
             finding: None,
             failure: outcome.clone(),

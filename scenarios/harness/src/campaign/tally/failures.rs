@@ -136,7 +136,7 @@ impl StoryTally {
             findings: vec![sample.clone()],
         };
         let mut is_uncounted = false;
-        for key in outcome.failures.iter().map(|failure| failure.identity.key()) {
+        for key in outcome.failures.iter().map(|failure| failure.key()) {
             if let Some(group) = self.failures.get_mut(&key) {
                 let is_easiest = group.findings.iter().all(|saved| sample < *saved);
                 group.merge(&this_run);
@@ -157,7 +157,7 @@ impl StoryTally {
     pub(super) fn merge_failures(&mut self, other: &StoryTally) {
         let reports = self.failure_reports().chain(other.failure_reports());
         let unlisted = reports.filter(|report| report.known.is_none() && report.rejection.is_none());
-        let unlisted: Vec<_> = unlisted.map(|report| report.failure.identity.key()).collect();
+        let unlisted: Vec<_> = unlisted.map(|report| report.failure.key()).collect();
         self.known.extend(other.known.clone());
         self.known.retain(|key, _| !unlisted.contains(key));
         self.known_rates.extend(other.known_rates.clone());
@@ -178,14 +178,14 @@ impl StoryTally {
             for failure in &outcome.failures {
                 let report =
                     || FailureReport { replay: replay.clone(), ..self.report(failure, outcome, None) };
-                of_corpus.entry(failure.identity.key()).or_insert_with(report).kept.push(replay);
+                of_corpus.entry(failure.key()).or_insert_with(report).kept.push(replay);
             }
         }
         let mut of_seeds = Vec::new();
         for (key, group) in &self.failures {
             // If no failure of the run has `key`, take its first one: an older version computed keys differently.
             let failures = &group.first.failures;
-            let matching = failures.iter().find(|failure| failure.identity.key() == *key);
+            let matching = failures.iter().find(|failure| failure.key() == *key);
             let Some(failure) = matching.or(failures.first()) else { continue };
             let kept = of_corpus.remove(key).map(|report| report.kept).unwrap_or_default();
             of_seeds.push(FailureReport { kept, ..self.report(failure, &group.first, Some(group)) });
@@ -199,7 +199,7 @@ impl StoryTally {
         outcome: &'a RunResult,
         runs: Option<&'a FailureGroup>,
     ) -> FailureReport<'a> {
-        let key = failure.identity.key();
+        let key = failure.key();
         let reason = self.known.get(&key);
         let known_rate = self.known_rates.get(&key).copied();
         let rate = FailureRate { failed: runs.map_or(0, |group| group.count), runs: self.runs };
@@ -221,8 +221,8 @@ impl StoryTally {
         let mut rates = BTreeMap::new();
         for FailureReport { failure, .. } in self.failure_reports() {
             let Some(entry) = known.entry(failure, &self.story) else { continue };
-            reasons.insert(failure.identity.key(), entry.reason.clone());
-            rates.extend(entry.rate.map(|rate| (failure.identity.key(), rate)));
+            reasons.insert(failure.key(), entry.reason.clone());
+            rates.extend(entry.rate.map(|rate| (failure.key(), rate)));
         }
         self.known = reasons;
         self.known_rates = rates;
@@ -242,7 +242,7 @@ impl StoryTally {
     pub(super) fn warn_of_shared_ids(&mut self) {
         let mut counts = BTreeMap::<String, u64>::new();
         for report in self.failure_reports().filter(|report| report.known.is_some()) {
-            *counts.entry(report.failure.identity.id()).or_default() += 1;
+            *counts.entry(report.failure.id()).or_default() += 1;
         }
         for (id, count) in counts.into_iter().filter(|(_, count)| *count > 1) {
             self.warnings.push(format!(

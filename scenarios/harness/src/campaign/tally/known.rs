@@ -108,7 +108,7 @@ impl KnownFailures {
         let unlisted = failures.filter(|failure| self.entry(failure, &tally.story).is_none());
         let alike =
             unlisted.filter(|failure| failure.coarse_identities().any(|coarse| coarse.id() == entry.id));
-        alike.map(|failure| failure.identity.id()).collect()
+        alike.map(|failure| failure.id()).collect()
     }
 }
 

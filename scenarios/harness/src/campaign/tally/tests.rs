@@ -170,7 +170,7 @@ fn a_known_id_that_covers_two_panics_is_undecided() {
         let panic = Violation { place: Some(place.into()), ..Violation::new("panic", "lost", "") };
         let run = RunResult::lost("kv/x", 0, None, Verdict::Safety, panic);
         tally.count(&run);
-        tally.known.insert(run.failures[0].identity.key(), "open".into());
+        tally.known.insert(run.failures[0].key(), "open".into());
         tally.add_warnings(false);
         assert_eq!(tally.verdict(), verdict);
     }

@@ -234,7 +234,7 @@ fn measure_further(
         let others =
             outcome.failures.iter().filter(|failure| failure.verdict.is_failure() && !is_own(failure));
         let known = baseline.others.len();
-        baseline.others.extend(others.map(|failure| failure.identity.id()));
+        baseline.others.extend(others.map(|failure| failure.id()));
         new_in_a_row = if baseline.others.len() > known { new_in_a_row + 1 } else { 0 };
         baseline.failed >= enough_failures || new_in_a_row >= MAX_NEW_IN_A_ROW
     })?;

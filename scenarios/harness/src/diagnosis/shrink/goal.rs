@@ -21,7 +21,7 @@ impl ShrinkGoal {
 
     /// Like `of`, but takes the run's failures whose id is in `ids`, if there are any.
     pub(super) fn among(outcome: &RunResult, ids: &[String]) -> Result<Self, CommandError> {
-        let is_chosen = |failure: &&Failure| ids.contains(&failure.identity.id());
+        let is_chosen = |failure: &&Failure| ids.contains(&failure.id());
         let chosen: Vec<_> = outcome.failures.iter().filter(is_chosen).collect();
         let failures = if chosen.is_empty() { outcome.main_failures() } else { chosen };
         // A stall of the system under test can be shrunk too, even if its verdict is no failure.

@@ -108,7 +108,7 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     // order, since the first often causes the later ones.
     failures.sort_by_cached_key(|failure| (options.knows(failure), Reverse(failure.verdict)));
     let mut keys = BTreeSet::new();
-    failures.retain(|failure| keys.insert(failure.identity.key()));
+    failures.retain(|failure| keys.insert(failure.key()));
     let verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(Verdict::Holds);
     Conclusion { verdict, failures, gaps, inconclusive: None, tested }
 }

@@ -234,7 +234,7 @@ fn every_failure_is_kept_once_and_known_ones_come_last() {
         failure(Safety, "lost 1"),
         failure(Safety, "lost 2"),
     ];
-    record.rules.known.insert(record.failures[0].identity.id());
+    record.rules.known.insert(record.failures[0].id());
     record.evidence.add_gap(MissingEvidence::NoWriteAfterRecovery);
     assert_eq!(claims(record), ["lost 1", "slow", "a write is acknowledged after the storm", "known"]);
 }

@@ -85,7 +85,7 @@ pub(crate) struct CollectedEvidence {
 impl EvidenceState {
     fn add(&mut self, failures: Vec<Failure>) {
         for failure in failures {
-            if self.signatures.insert(failure.identity.key()) {
+            if self.signatures.insert(failure.key()) {
                 self.failures.push(failure);
             }
         }
