@@ -209,9 +209,9 @@ fn the_signature_is_the_same_in_all_seeds() {
     let words = ["stormglass", "fuzz", story, "--from=0", "--seeds=6", "--jobs=1", "--json"];
     let result: Value = serde_json::from_str(&run(folder.path(), &words).has(2, &[]).stdout).unwrap();
     let failures = result["stories"][0]["failures"].as_object().unwrap();
-    let signature = format!("deadlock: something can still happen at {}", line("reader"));
+    let place = if has_lines() { "`drop(table.read().await)`" } else { " at story::deadlocks::" };
     let (found, failure) = failures.iter().next().unwrap();
-    assert!(found.starts_with(&signature) && failures.len() == 1, "{failures:?}");
+    assert!(found.contains(place) && failures.len() == 1, "{failures:?}");
     assert_eq!(failure["count"], 6);
 }
 

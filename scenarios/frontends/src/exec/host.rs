@@ -15,6 +15,7 @@ use stormglass_sim::NodeId;
 
 use super::hang::Watch;
 use super::named_paths::NamedPaths;
+use super::script_message::ScriptMessage;
 use super::steps::Step;
 use super::story::{Command, LONG};
 use super::test_count::TestCount;
@@ -41,6 +42,7 @@ pub(super) struct Running<'a> {
     end: Rc<RefCell<Option<ProcessEnd>>>,
     tests: Rc<RefCell<TestCount>>,
     named: NamedPaths,
+    message: ScriptMessage,
 }
 
 /// A step that has exited or hangs.
@@ -71,6 +73,9 @@ impl<'a> Host<'a> {
         let (slot, counter) = (end.clone(), tests.clone());
         let named = NamedPaths::default();
         let program = named.listen(watch.listen(command.program(step), world));
+        let message = ScriptMessage::default();
+        let is_script = !matches!(step, Step::Program | Step::SecondRun);
+        let program = if is_script { message.listen(program, &command.folder) } else { program };
         let program = output::on_end(program, &log, move |end| _ = slot.replace(Some(end)));
         let program = output::sanitizers::watch(program, stage, role, role);
         let program = self.listener.listen(program.on_line(move |_, line| counter.borrow_mut().read(line)));
@@ -92,7 +97,7 @@ impl<'a> Host<'a> {
             world.write_stdin(node, input);
             world.close_stdin(node);
         }
-        Running { host: self, step, node, log, watch, end, tests, named }
+        Running { host: self, step, node, log, watch, end, tests, named, message }
     }
 }
 
@@ -169,6 +174,7 @@ impl Running<'_> {
     /// Appends the names of the failed tests and the hints to the output. A finding is about one test, `Command::test`.
     /// If that test has failed, the other failed tests are left out of the failure's signature.
     fn describe(&self, end: &mut ProcessEnd) {
+        self.message.add_to(&mut end.symptoms);
         let mut lines = String::new();
         for name in &end.symptoms.tests {
             lines += &format!("\nfailed test: {name}");

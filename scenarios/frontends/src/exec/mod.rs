@@ -9,6 +9,7 @@ pub(crate) mod input;
 mod keep;
 mod named_paths;
 pub(crate) mod saved;
+mod script_message;
 mod seeds;
 mod stale;
 mod steps;

@@ -49,7 +49,8 @@ pub(super) enum SweepRun {
     Trial {
         /// Whether the check accepts work that is not finished. If not, it waits for the second run.
         checks_unfinished: bool,
-        /// The keys of the failures that follow from running the program twice, such as "nothing to commit".
+        /// The ids of the failures that follow from running the program twice, such as "nothing to commit". Older stored
+        /// sweeps have their keys.
         of_second_run: Vec<String>,
     },
 }
@@ -150,7 +151,9 @@ impl Steps {
         if has_succeeded || checks_unfinished {
             self.run_script(host, Step::Check { has_succeeded }, &story).await?;
         }
-        let is_usual = |_: &ProcessEnd, failure: &Failure| of_second_run.contains(&failure.key());
+        let is_usual = |_: &ProcessEnd, failure: &Failure| {
+            [failure.id(), failure.identity.former_key()].iter().any(|name| of_second_run.contains(name))
+        };
         host.run(Step::SecondRun).await.judge(&story, &is_usual)?;
         // Even if the program has refused as it does when its work is done, that work must now be done.
         if self.check.is_some() {

@@ -8,7 +8,7 @@ use stormglass_harness::internal::Symptoms;
 use stormglass_harness::internal::verdict::{ChildExit, ProcessLog};
 use stormglass_sim::process::{Exit, Program, Stream};
 
-use super::LINE_LENGTH;
+use super::MAX_LINE;
 use super::symptoms::SymptomReader;
 
 /// The number of lines in which a child's error is searched.
@@ -29,7 +29,7 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         if lines.len() == MAX_LINES {
             lines.pop_front();
         }
-        lines.push_back(Line { stream, text: text[..text.len().min(LINE_LENGTH)].to_vec() });
+        lines.push_back(Line { stream, text: text[..text.len().min(MAX_LINE)].to_vec() });
     };
     program.on_line(keep).on_child_end(move |child| {
         let mut own = SymptomReader::default();

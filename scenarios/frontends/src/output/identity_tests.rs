@@ -12,7 +12,7 @@ const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/output");
 
 /// The pairs of different bugs whose output differs only in values and line numbers.
 const INDISTINGUISHABLE: [&str; 1] = [
-    // Both call `unwrap` in the same column of one file, and there is no backtrace.
+    // Both call `unwrap` in the same column of one file, and there is no backtrace. Their ids differ by their code.
     "rust: unwrap-pay and unwrap-refund",
 ];
 
@@ -56,8 +56,8 @@ impl Capture {
         self.symptoms.clone().identities("app", self.exit)
     }
 
-    fn ids(&self) -> BTreeSet<String> {
-        self.identities().iter().map(|it| it.id()).collect()
+    fn keys(&self) -> BTreeSet<String> {
+        self.identities().iter().map(|it| it.key()).collect()
     }
 }
 
@@ -109,13 +109,13 @@ fn each_bug_has_the_listed_keys_whatever_its_values_and_lines() {
 }
 
 #[test]
-fn different_bugs_have_different_ids() {
+fn different_bugs_have_different_signatures() {
     let mut captures = captures();
     captures.retain(|it| !it.is_variant);
     let mut merged = Vec::new();
     for (index, first) in captures.iter().enumerate() {
         let others =
-            captures[index + 1..].iter().filter(|it| it.suite == first.suite && it.ids() == first.ids());
+            captures[index + 1..].iter().filter(|it| it.suite == first.suite && it.keys() == first.keys());
         merged.extend(others.map(|second| format!("{}: {} and {}", first.suite, first.bug, second.bug)));
     }
     assert_eq!(

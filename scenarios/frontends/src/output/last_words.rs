@@ -4,11 +4,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use stormglass_harness::internal::{LogLevel, LogLine, Symptoms};
+use stormglass_sim::process::UNSUPPORTED_NOTE;
 
 use super::errors::{is_exit_notice, names_obstacle};
 use super::native_stacks::is_part_of_stack;
 use super::text::{is_listed, words};
-use super::{LINE_LENGTH, without_colors};
+use super::{MAX_LINE, without_colors};
 
 /// The number of lines in which a complaint is sought, since lines such as "exiting" may follow it.
 const COMPLAINT_LINES: usize = 3;
@@ -39,7 +40,7 @@ struct Line {
 
 impl LastWords {
     pub(super) fn read(&mut self, at: Duration, line: &[u8]) {
-        let line = &line[..line.len().min(LINE_LENGTH)];
+        let line = &line[..line.len().min(MAX_LINE)];
         if line.trim_ascii().is_empty() || is_part_of_stack(&String::from_utf8_lossy(line)) {
             return;
         }
@@ -56,12 +57,23 @@ impl LastWords {
             origin.last_line = self.reason(now);
         }
         let has_reason = origin.message.iter().chain(&origin.last_line).any(|line| !announces_exit(line));
-        if let Some(error) = self.error(now)
-            && !has_reason
-            && !symptoms.ignores_last_error
-        {
-            origin.message = Some(error);
+        if has_reason || symptoms.ignores_last_error {
+            return;
         }
+        match self.error(now) {
+            Some(error) => origin.message = Some(error),
+            None => symptoms.output.extend(self.last(now)),
+        }
+    }
+
+    /// Returns the last line before an exit at `now`, whatever its words and its stream. Operations are no messages.
+    fn last(&self, now: Duration) -> Option<String> {
+        let mut recent = self.lines.iter().rev().filter(|line| line.at + MAX_AGE_OF_ERROR >= now);
+        let is_message = |line: &&Line| {
+            let message = line.parse().message;
+            !message.starts_with('{') && !message.starts_with(UNSUPPORTED_NOTE) && !announces_exit(&message)
+        };
+        recent.find(is_message).map(|line| line.text().trim().to_owned())
     }
 
     /// Returns the warning or complaint that the program has printed just before its exit at `now`.
@@ -94,7 +106,11 @@ impl LastWords {
 
 impl Line {
     fn parse(&self) -> LogLine {
-        LogLine::parse(&without_colors(&String::from_utf8_lossy(&self.text)))
+        LogLine::parse(&self.text())
+    }
+
+    fn text(&self) -> String {
+        without_colors(&String::from_utf8_lossy(&self.text))
     }
 }
 

@@ -30,7 +30,7 @@ use self::last_words::LastWords;
 use self::symptoms::SymptomReader;
 pub(crate) use adapter_death::{adapter_death, death_in};
 pub(crate) use errors::uncaught::Uncaught;
-pub(crate) use symptoms::without_colors;
+pub(crate) use symptoms::{MAX_LINE, without_colors};
 
 /// The number of lines in a witness, and the most bytes of each.
 const LINES: usize = 20;

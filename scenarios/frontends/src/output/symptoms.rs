@@ -25,7 +25,7 @@ const SIGABRT: i32 = 6;
 const CRASHES: [i32; 6] = [4, 5, SIGABRT, 7, 8, 11];
 
 /// The maximum number of bytes that are examined in each line.
-const MAX_LINE: usize = 2000;
+pub(crate) const MAX_LINE: usize = 2000;
 
 /// Finds the key of a log level in a line of JSON.
 static LEVEL: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(b"level\""));
@@ -117,6 +117,7 @@ impl SymptomReader {
                 || self.is_deliberate(exit) && (origin.is_assertion() || self.errors.is_panic()),
             is_bug,
             later_pass: self.test_names.later_pass(),
+            output: Vec::new(),
             ignores_last_error: origin != first_guess,
             origin,
             further_origins: self.reasons(exit).skip(1).collect(),

@@ -13,7 +13,7 @@ use crate::shell::{Finished, call, command, finish};
 pub(crate) const TESTS: &[Test] = &[
     ("sweeps::the_tutorial_works", the_tutorial_works),
     ("sweeps::a_finding_replays_and_names_its_files", a_finding_replays_and_names_its_files),
-    ("sweeps::leftover_locks_are_one_failure", leftover_locks_are_one_failure),
+    ("sweeps::a_leftover_lock_is_one_failure_for_each_fault", a_leftover_lock_is_one_failure_for_each_fault),
     ("sweeps::an_error_may_end_a_command_but_not_crash_it", an_error_may_end_a_command_but_not_crash_it),
     ("sweeps::a_refused_second_run_must_have_done_the_work", a_refused_second_run_must_have_done_the_work),
     ("sweeps::what_is_not_tried_does_not_pass", what_is_not_tried_does_not_pass),
@@ -62,7 +62,8 @@ fn a_finding_replays_and_names_its_files() {
         finish(command(folder, "exec --faults --from 1").args(options).args(["--", "sh", "c.sh"])).code(1);
     let report: Value = serde_json::from_str(&found.out).unwrap();
     assert_eq!(report["sites"]["tried"], report["sites"]["total"]);
-    let [kind] = &report["kinds"].as_array().unwrap()[..] else { panic!("{report}") };
+    let is_of_crash = |kind: &&Value| kind["failure"]["failures"][0]["details"]["fault"] == "crashes";
+    let kind = report["kinds"].as_array().unwrap().iter().find(is_of_crash).expect(&found.out);
     let finding = kind["finding"].as_str().unwrap();
     call(folder, &format!("replay {finding}"))
         .code(1)
@@ -76,19 +77,22 @@ fn a_finding_replays_and_names_its_files() {
     call(folder, &format!("replay {finding}")).code(3).stdout("only another `exec --faults`");
 }
 
-fn leftover_locks_are_one_failure() {
+fn a_leftover_lock_is_one_failure_for_each_fault() {
     let script = "mkdir lock || exit 1; trap 'rmdir lock' EXIT; echo 1 >a; echo 2 >b";
     let Some(folder) = story("", script) else { return };
     sweep(folder.path(), &[])
         .code(1)
         .stdout("the second run ended with exit code 1")
-        .stdout("; 1 distinct failure");
+        .stdout("; 3 distinct failures");
     sweep(folder.path(), &["--repair", "rm -rf lock"]).code(0).stdout("without --check");
 }
 
 fn an_error_may_end_a_command_but_not_crash_it() {
     let Some(folder) = story("", "echo 1 >a || kill -SEGV $$") else { return };
-    sweep(folder.path(), &[]).code(1).stdout("it has left all files as they were").stdout("by 2 full disks");
+    sweep(folder.path(), &[])
+        .code(1)
+        .stdout("it has left all files as they were")
+        .stdout("by 1 full disk from `write a` on");
     fs::write(folder.path().join("c.sh"), "echo 1 >a || exit 7").unwrap();
     sweep(folder.path(), &[]).code(0).stdout("3 of 3 sites tried");
     // The program ignores a failed sync, so only a power loss after its exit shows the loss.

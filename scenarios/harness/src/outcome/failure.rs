@@ -1,10 +1,10 @@
 //! One failure of a run, and the rule for when two failures are the same. Used throughout the harness.
 
-use super::signature::comparable;
-use super::{Clue, FailureSignature, Verdict, Violation};
+use super::signature::id_of;
+use super::{Clue, FailureDetails, FailureSignature, Verdict, Violation, code_site};
 
 /// One reason why a run does not pass. A violation with several signatures, such as a test runner's exit, is one
-/// failure for each. A signature is compared by its *key* within a build, and users list it by a hash, its *id*.
+/// failure for each. Failures are compared by their *keys*, and users list one by the hash of its key, its *id*.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Failure {
     /// The verdict that the run would have with this failure alone.
@@ -15,6 +15,7 @@ pub struct Failure {
     pub identity: FailureSignature,
     /// The anomaly that the checker has named, if this failure is the loss that has caused it.
     pub(crate) former: Option<FailureSignature>,
+    pub(crate) details: FailureDetails,
 }
 
 /// The program's own error that explains a lack of progress.
@@ -42,17 +43,26 @@ impl Failure {
     /// Creates a failure that is identified by its check and its claim.
     pub fn new(verdict: Verdict, violation: Violation) -> Failure {
         let identity = FailureSignature::Check { verdict, violation: violation.clone() };
-        Failure { verdict, violation, identity, former: None }
+        Failure { verdict, violation, identity, former: None, details: FailureDetails::default() }
     }
 
-    /// Returns the text by which failures are compared.
+    /// Returns the text by which failures are compared and counted.
     pub fn key(&self) -> String {
-        self.identity.key()
+        // The output has the message too, but without the folder of the run.
+        let mut key = match self.details.output[..] {
+            [] => self.identity.key(),
+            _ => self.identity.clone().without_message().key(),
+        };
+        if let Some(place) = self.place().filter(|_| self.details.code.is_none()) {
+            let place = if code_site::is_in_std(place) { code_site::file_of(place) } else { place };
+            key.extend([" at ", code_site::portable(place)]);
+        }
+        key + &self.details.key()
     }
 
     /// Returns the short name by which users refer to this failure.
     pub fn id(&self) -> String {
-        self.identity.id()
+        id_of(&self.key())
     }
 
     /// Returns the failure with another signature.
@@ -85,7 +95,7 @@ impl Failure {
         self
     }
 
-    /// Makes this stall stand for the stalls that it has caused, so that it is also known and recognised by their ids.
+    /// Makes this stall stand for the stalls that it has caused, so that their findings recognise it.
     pub(crate) fn in_place_of(self, effects: &[Failure]) -> Failure {
         let is_stall = |signature: &FailureSignature| matches!(signature, FailureSignature::Stall { .. });
         if !is_stall(&self.identity) {
@@ -131,7 +141,12 @@ impl Failure {
 
     /// Returns its id, followed by those of the stalls that it stands for.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        self.identities().map(|signature| signature.id())
+        std::iter::once(self.id()).chain(self.identities().skip(1).map(|effect| id_of(&effect.key())))
+    }
+
+    /// Returns the less specific ids under which stored files may list it. Other bugs may have them too.
+    pub(crate) fn former_ids(&self) -> impl Iterator<Item = String> {
+        self.identities().chain(self.coarse_identities()).map(|signature| signature.former_id())
     }
 
     /// Returns the signatures that it has where its cause is unknown.
@@ -139,11 +154,11 @@ impl Failure {
         self.identity.without_cause().into_iter().chain(self.former.clone())
     }
 
-    /// Returns the ids by which a file of known failures can accept this failure.
-    pub(crate) fn listable_ids(&self) -> impl Iterator<Item = String> {
+    /// Returns the id by which a file of known failures can accept this failure.
+    pub(crate) fn listable_id(&self) -> Option<String> {
         let is_listable =
             self.is_of_system() && !matches!(self.identity, FailureSignature::Unexplained { .. });
-        self.ids().filter(move |_| is_listable)
+        is_listable.then(|| self.id())
     }
 
     /// Returns whether `later` is this failure again.
@@ -151,21 +166,28 @@ impl Failure {
         if self.verdict != later.verdict {
             return false;
         }
+        if tolerance == Tolerance::SameBuild {
+            // Shrinking may show that the failure needs no fault.
+            let mut own = self.clone();
+            if later.details.fault.is_none() {
+                (own.details.fault, own.details.site) = (None, None);
+            }
+            return own.key() == later.key();
+        }
         let key = self.identity.key();
         match (&self.identity, tolerance) {
-            (_, Tolerance::SameBuild) => key == later.identity.key(),
+            _ if !self.details.agree_with(&later.details, tolerance) => false,
             // Findings up to format 3 have no signatures, so they also take this branch.
-            (FailureSignature::Check { violation, .. }, _) => {
+            (FailureSignature::Check { .. }, _) => {
                 key == later.identity.key()
-                    || comparable(violation).portable_signature()
-                        == comparable(&later.violation).portable_signature()
+                    || key == Failure::new(later.verdict, later.violation.clone()).identity.key()
             }
             _ if later.identities().any(|signature| signature.key() == key) => true,
             _ if later.coarse_identities().any(|signature| signature.key() == key) => true,
             (FailureSignature::History { .. } | FailureSignature::Anomaly { .. }, Tolerance::RealKernel) => {
                 self.coarse_identities().any(|signature| signature.key() == later.identity.key())
             }
-            (_, Tolerance::OtherBuild) => false,
+            (_, Tolerance::SameBuild | Tolerance::OtherBuild) => false,
             (_, Tolerance::EditedProgram) => later.identities().any(|own| own.without_message().key() == key),
             (simulated, Tolerance::RealKernel) => on_real_kernel(simulated.clone()).is_some_and(|real| {
                 self.clone().identified_as(real).recurs_as(later, Tolerance::EditedProgram)
@@ -194,7 +216,6 @@ mod tests {
 
     #[test]
     fn a_stall_is_identified_by_its_cause_alone() {
-        let id_of = |key: &str| format!("{:.10}", crate::support::inputs::hash_text(key.as_bytes()));
         let stall =
             Failure::new(Verdict::Liveness, Violation::new("converges", "it ends", "")).stuck("c", None);
         let cause = StallCause { error: "bad line \"07c37dfeb2 spare".into(), operation: None };
@@ -203,18 +224,17 @@ mod tests {
     }
 
     #[test]
-    fn a_stall_keeps_the_id_of_its_effect() {
+    fn a_stall_is_not_known_by_the_id_of_its_effect() {
         let stall = |claim, error: &str| {
             Failure::new(Verdict::Liveness, Violation::new("converges", claim, ""))
                 .stuck("db", Some(error.into()))
         };
         let effect = stall("the backup ends", "refused");
-        let ids = Vec::from_iter(
-            stall("it is ready", r#"{"error":"no log"}"#).in_place_of(std::slice::from_ref(&effect)).ids(),
-        );
-        assert_ne!(ids[0], stall("it is ready", r#"{"error":"no index"}"#).identity.id());
-        assert!(effect.ids().all(|id| ids.contains(&id)));
-        assert_eq!(ids.len(), 2);
+        let cause = stall("it is ready", r#"{"error":"no log"}"#).in_place_of(std::slice::from_ref(&effect));
+        assert_ne!(cause.id(), stall("it is ready", r#"{"error":"no index"}"#).id());
+        assert_ne!(cause.listable_id(), effect.listable_id());
+        assert!(cause.former_ids().any(|id| id == effect.id()));
+        assert!(effect.recurs_as(&cause, Tolerance::OtherBuild));
     }
 
     #[test]

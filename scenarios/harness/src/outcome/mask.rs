@@ -1,76 +1,121 @@
 //! Removes the parts of a program's error message that differ from run to run.
 
-/// The number of characters of a message that are compared.
-const MAX_LENGTH: usize = 160;
+/// How much of a message is compared.
+#[derive(Clone, Copy)]
+pub(super) struct Masking {
+    /// The number of characters. It is below the length at which lines are cut, which depends on their values.
+    pub(super) length: usize,
+    /// Whether the words within square and curly brackets stay.
+    keeps_brackets: bool,
+}
 
 /// The fields in which services put the text of an error.
 const MESSAGE_FIELDS: &str = "cause description detail err errmsg error error_description error_message errormessage message msg reason title";
 
-/// Replaces the variable parts of a message with `#`: words with a digit, temporary paths, quoted
-/// words, and text in square or curly brackets. For example, `db2 lost 3, 4` becomes `# lost #`.
-///
-/// Released ids depend on the result, so it must not change.
+/// Replaces the variable parts of a message with `#`, and shortens it to a headline.
 pub fn without_values(message: &str) -> String {
-    let mut masked = String::new();
-    let mut rest = message.trim();
-    while let Some(first) = rest.chars().next() {
-        let value = value_length(rest);
-        let length = value.unwrap_or_else(|| word(rest).len().max(first.len_utf8()));
-        let without_separators = masked.trim_end_matches([' ', ',', '.', ':', '-', '/']);
-        match value {
-            // Values with only separators between them share one `#`.
-            Some(_) if without_separators.ends_with('#') => masked.truncate(without_separators.len()),
-            Some(_) => masked.push('#'),
-            None => masked.push_str(&rest[..length]),
-        }
-        rest = &rest[length..];
-    }
-    masked.chars().take(MAX_LENGTH).collect()
+    Masking::SHORT.values(message)
 }
 
-/// Like `without_values`, but also masks each quoted record, such as a damaged line of a file. Its closing quote may be
-/// missing, because the record ends with a line break.
-pub(super) fn without_records(message: &str) -> String {
-    let mut masked = String::new();
-    let mut rest = message;
-    while let Some(at) = rest.find(['"', '\'']) {
-        let (before, quotation) = rest.split_at(at);
-        let (quote, inside) = quotation.split_at(1);
-        masked.push_str(before);
-        // An apostrophe opens nothing.
-        if masked.ends_with(char::is_alphanumeric) && !masked.ends_with(" b") {
-            masked.push_str(quote);
-            rest = inside;
-            continue;
-        }
-        let (quoted, after) = inside.split_once(quote).unwrap_or((inside, ""));
-        let with_quotes = &quotation[..quotation.len() - after.len()];
-        masked.push_str(if is_record(quoted) { "\"0\"" } else { with_quotes });
-        rest = after;
-    }
-    without_values(&(masked + rest))
-}
+impl Masking {
+    /// For the errors of programs, in which brackets enclose lists and records.
+    pub(super) const MESSAGE: Self = Self { length: 1000, keeps_brackets: false };
+    /// For lines of an unknown format, such as those of a check.
+    pub(super) const OUTPUT: Self = Self { keeps_brackets: true, ..Self::MESSAGE };
+    /// For messages that are cut off, and for the ids in older files of known failures.
+    pub(super) const SHORT: Self = Self { length: 160, ..Self::MESSAGE };
 
-/// Like `without_records`, but keeps the messages in a JSON object, such as the body of an HTTP error. They follow the rest.
-pub(super) fn with_json_messages(message: &str) -> String {
-    let mut masked = without_records(message);
-    // The body may be cut off, or printed with escaped or single quotes, so no parser of JSON would accept it.
-    let body = message.split_once('{').map_or("", |(_, body)| body).replace('\\', "");
-    for (at, quote) in body.match_indices(['"', '\'']) {
-        let Some((name, rest)) = body[at + 1..].split_once(quote) else { continue };
-        let is_message = MESSAGE_FIELDS.split(' ').any(|field| name.eq_ignore_ascii_case(field));
-        let value = rest.trim_start().strip_prefix(':').and_then(|it| it.trim_start().strip_prefix(quote));
-        if let Some(value) = value.filter(|_| is_message) {
-            // A quote within the message is followed by more of it.
-            let ends = [format!("{quote},"), format!("{quote}}}"), format!("{quote} }}")];
-            let end = ends.iter().filter_map(|end| value.find(end)).min().unwrap_or(value.len());
-            let text = without_records(&value[..end]);
-            if !masked.contains(&text) {
-                masked.extend([": ", &text]);
+    /// Replaces the variable parts of a message with `#`: words with a digit, temporary paths, quoted
+    /// words, and text in square or curly brackets. For example, `db2 lost 3, 4` becomes `# lost #`.
+    ///
+    /// Released ids depend on the result, so it must not change.
+    pub(super) fn values(self, message: &str) -> String {
+        let mut masked = String::new();
+        let mut rest = message.trim();
+        while let Some(first) = rest.chars().next() {
+            let value = value_length(rest).filter(|_| !self.keeps_brackets || !matches!(first, '[' | '{'));
+            let length = value.unwrap_or_else(|| word(rest).len().max(first.len_utf8()));
+            let without_separators = masked.trim_end_matches([' ', ',', '.', ':', '-', '/']);
+            match value {
+                // Values with only separators between them share one `#`.
+                Some(_) if without_separators.ends_with('#') => masked.truncate(without_separators.len()),
+                Some(_) => masked.push('#'),
+                None => masked.push_str(&rest[..length]),
+            }
+            rest = &rest[length..];
+        }
+        masked.chars().take(self.length).collect()
+    }
+
+    /// Like `values`, but also masks each quoted record, such as a damaged line of a file. Its closing quote may be
+    /// missing, because the record ends with a line break.
+    fn records(self, message: &str) -> String {
+        let mut masked = String::new();
+        let mut rest = message;
+        while let Some(at) = rest.find(['"', '\'']) {
+            let (before, quotation) = rest.split_at(at);
+            let (quote, inside) = quotation.split_at(1);
+            masked.push_str(before);
+            // An apostrophe opens nothing.
+            if masked.ends_with(char::is_alphanumeric) && !masked.ends_with(" b") {
+                masked.push_str(quote);
+                rest = inside;
+                continue;
+            }
+            let (quoted, after) = inside.split_once(quote).unwrap_or((inside, ""));
+            let with_quotes = &quotation[..quotation.len() - after.len()];
+            masked.push_str(if is_record(quoted) { "\"0\"" } else { with_quotes });
+            rest = after;
+        }
+        self.values(&(masked + rest))
+    }
+
+    /// Like `records`, but keeps the messages in a JSON object, such as the body of an HTTP error. They follow the rest.
+    pub(super) fn message(self, message: &str) -> String {
+        let mut masked = self.records(message);
+        // The body may be cut off, or printed with escaped or single quotes, so no parser of JSON would accept it.
+        let body = message.split_once('{').map_or("", |(_, body)| body).replace('\\', "");
+        for (at, quote) in body.match_indices(['"', '\'']) {
+            let Some((name, rest)) = body[at + 1..].split_once(quote) else { continue };
+            let is_message = MESSAGE_FIELDS.split(' ').any(|field| name.eq_ignore_ascii_case(field));
+            let value =
+                rest.trim_start().strip_prefix(':').and_then(|it| it.trim_start().strip_prefix(quote));
+            if let Some(value) = value.filter(|_| is_message) {
+                // A quote within the message is followed by more of it.
+                let ends = [format!("{quote},"), format!("{quote}}}"), format!("{quote} }}")];
+                let end = ends.iter().filter_map(|end| value.find(end)).min().unwrap_or(value.len());
+                let text = self.records(&value[..end]);
+                if !masked.contains(&text) {
+                    masked.extend([": ", &text]);
+                }
             }
         }
+        masked
     }
-    masked
+
+    /// Like `values`, but also masks what a test's assertion has compared: constants such as
+    /// `nil`, words in angle brackets, and the bare words in `got alice, want bob`.
+    pub(super) fn operands(self, message: &str) -> String {
+        const CONSTANTS: [&str; 8] = ["true", "false", "True", "False", "nil", "null", "None", "undefined"];
+        let is_comparison = message.contains(" want");
+        let mask = |part: &str, previous: &str| {
+            let value = part.trim_end_matches([',', ';']);
+            let is_operand = CONSTANTS.contains(&value)
+                || is_comparison
+                    && matches!(previous.trim_end_matches(':'), "got" | "want" | "=")
+                    && word(value) == value;
+            // Rewrite each operand to a form that `values` masks.
+            match value.split_once('<') {
+                Some((label, _)) if value.ends_with('>') => format!("{label}0{}", &part[value.len()..]),
+                _ if is_operand => format!("0{}", &part[value.len()..]),
+                _ => part.to_owned(),
+            }
+        };
+        let previous_parts = std::iter::once("").chain(message.split(' '));
+        let parts: Vec<_> =
+            message.split(' ').zip(previous_parts).map(|(part, previous)| mask(part, previous)).collect();
+        self.values(&parts.join(" "))
+    }
 }
 
 /// Returns whether a quoted text begins with an identifier or mostly consists of values, and is no nested error.
@@ -81,30 +126,6 @@ fn is_record(text: &str) -> bool {
     let is_identifier = |field: &&str| field.len() >= 8 && has_digit(field) && word(field) == *field;
     !text.contains(": ")
         && (fields.first().is_some_and(is_identifier) || values >= 2 && 2 * values > fields.len())
-}
-
-/// Like `without_values`, but also masks what a test's assertion has compared: constants such as
-/// `nil`, words in angle brackets, and the bare words in `got alice, want bob`.
-pub(super) fn without_operands(message: &str) -> String {
-    const CONSTANTS: [&str; 8] = ["true", "false", "True", "False", "nil", "null", "None", "undefined"];
-    let is_comparison = message.contains(" want");
-    let mask = |part: &str, previous: &str| {
-        let value = part.trim_end_matches([',', ';']);
-        let is_operand = CONSTANTS.contains(&value)
-            || is_comparison
-                && matches!(previous.trim_end_matches(':'), "got" | "want" | "=")
-                && word(value) == value;
-        // Rewrite each operand to a form that `without_values` masks.
-        match value.split_once('<') {
-            Some((label, _)) if value.ends_with('>') => format!("{label}0{}", &part[value.len()..]),
-            _ if is_operand => format!("0{}", &part[value.len()..]),
-            _ => part.to_owned(),
-        }
-    };
-    let previous_parts = std::iter::once("").chain(message.split(' '));
-    let parts: Vec<_> =
-        message.split(' ').zip(previous_parts).map(|(part, previous)| mask(part, previous)).collect();
-    without_values(&parts.join(" "))
 }
 
 /// Masks the numbers at the ends of names in a panic's message, as in `T7-N2` or `node3`. The source code of an
@@ -170,7 +191,7 @@ mod tests {
             ("expected:<alice> but was:<bob>", "expected:# but was:#"),
             ("the order got lost", "the order got lost"),
         ] {
-            assert_eq!(without_operands(message), masked);
+            assert_eq!(Masking::MESSAGE.operands(message), masked);
         }
     }
 
@@ -179,12 +200,12 @@ mod tests {
         for record in
             ["\"07c37dfeb2 myself,master -", "'n1 10.0.0.3:70 spare'", "\"07c37dfeb2\"", "\"07c37dfeb2"]
         {
-            assert_eq!(without_records(&format!("can't read {record}")), "can't read #");
+            assert_eq!(Masking::MESSAGE.records(&format!("can't read {record}")), "can't read #");
         }
         for message in
             ["Io { why: \"log 7 is gone\" }", "\"10.0.0.3:70 10.0.0.4:70: reset\"", "it's '3 of 5 lost'"]
         {
-            assert_eq!(without_records(message), without_values(message));
+            assert_eq!(Masking::MESSAGE.records(message), without_values(message));
         }
     }
 
@@ -200,7 +221,11 @@ mod tests {
             (r#"{"errors":[{"code":5,"reason":"the log is cut of"#, "#: the log is cut of"),
             (r#"lost {"key":"a","value":"some text"}"#, "lost #"),
         ] {
-            assert!(with_json_messages(message).ends_with(masked), "{}", with_json_messages(message));
+            assert!(
+                Masking::MESSAGE.message(message).ends_with(masked),
+                "{}",
+                Masking::MESSAGE.message(message)
+            );
         }
     }
 

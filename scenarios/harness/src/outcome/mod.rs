@@ -2,8 +2,10 @@
 //! decides the verdict.
 
 mod clue;
+mod code_site;
 mod controls;
 mod defects;
+mod details;
 mod examination;
 mod exercised;
 mod experiment;
@@ -46,6 +48,7 @@ pub use crate::support::quotes::{ErrorCounts, ErrorSource, QuotedError};
 pub use clue::Clue;
 pub(crate) use controls::{Answer, Controls, RehearsalPlan};
 pub use defects::is_memory_error;
+pub(crate) use details::{FailureDetails, SweptFault};
 pub use examination::RehearsalStep;
 pub(crate) use examination::{
     Baseline, Capability, DiskUse, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts,
@@ -175,9 +178,14 @@ impl Violation {
     /// name of the check, and the claim with `#` for each number. A digit that follows a letter belongs to a
     /// name (`I4`) and stays; eight hexadecimal digits or more are a number.
     pub fn portable_signature(&self) -> String {
+        self.masked_claim(SIGNATURE_CHARS)
+    }
+
+    /// Returns the portable signature with up to `length` characters of the claim.
+    fn masked_claim(&self, length: usize) -> String {
         let mut signature = format!("{}: ", self.oracle);
         let mut before = ' ';
-        for c in without_ids(&self.claim).chars().take(SIGNATURE_CHARS) {
+        for c in without_ids(&self.claim).chars().take(length) {
             // A digit of a name leaves `before` unchanged, so all digits of `I42` stay.
             let in_name = before.is_ascii_alphabetic();
             match c {

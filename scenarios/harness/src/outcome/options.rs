@@ -45,6 +45,15 @@ impl RunOptions {
     }
 
     pub(crate) fn knows(&self, failure: &Failure) -> bool {
-        !self.known.is_empty() && failure.listable_ids().any(|id| self.known.contains(&id))
+        !self.known.is_empty() && failure.listable_id().is_some_and(|id| self.known.contains(&id))
+    }
+
+    /// Returns whether a run continues after a failure. A stored finding may list it under a former id, which does not
+    /// accept it.
+    pub(crate) fn continues_after(&self, failure: &Failure) -> bool {
+        self.knows(failure)
+            || !self.known.is_empty()
+                && failure.listable_id().is_some()
+                && failure.former_ids().any(|id| self.known.contains(&id))
     }
 }

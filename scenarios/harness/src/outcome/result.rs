@@ -231,10 +231,15 @@ impl RunResult {
         earlier: &Failure,
         tolerance: Tolerance,
     ) -> impl Iterator<Item = &Failure> {
-        let is_other_bug = |id: String| self.rules.known.contains(&id) && id != earlier.id();
+        let is_other_bug = |failure: &Failure| {
+            // A stored failure without details cannot say which of the ids that have replaced its own it is.
+            let is_successor = earlier.details == super::FailureDetails::default()
+                && earlier.identity.key() == failure.identity.key();
+            self.rules.known.contains(&failure.id()) && failure.id() != earlier.id() && !is_successor
+        };
         self.failures
             .iter()
-            .filter(move |failure| earlier.recurs_as(failure, tolerance) && !is_other_bug(failure.id()))
+            .filter(move |failure| earlier.recurs_as(failure, tolerance) && !is_other_bug(failure))
     }
 
     /// Returns the result with only one of its failures, for a report about that failure.

@@ -2,17 +2,20 @@
 //! throughout the harness.
 //!
 //! A front end that knows details, such as the names of the failed tests, attaches signatures to a violation. Otherwise
-//! the signature is the name of the check plus its claim. Its *key* is the text that is compared, and its *id* a hash
-//! that users put into their files.
+//! the signature is the name of the check plus its claim. A signature's *key* is the beginning of its failure's key.
 
 use serde::{Deserialize, Serialize};
 
-use super::mask::{with_json_messages, without_numbered_names, without_operands, without_values};
-use super::{Verdict, Violation, ViolationKind};
+use super::mask::{Masking, without_numbered_names};
+use super::{Verdict, Violation, ViolationKind, code_site};
 use crate::support::inputs::hash_text;
 
-/// The number of hexadecimal digits of [`FailureSignature::id`].
+/// The number of hexadecimal digits of an id.
 pub(crate) const ID_LENGTH: usize = 10;
+
+pub(super) fn id_of(key: &str) -> String {
+    format!("{:.ID_LENGTH$}", hash_text(key.as_bytes()))
+}
 
 /// One way in which a run failed. A role is the name of a group of nodes, such as `db` for `db2`.
 ///
@@ -173,12 +176,17 @@ impl HistorySymptom {
 }
 
 impl FailureSignature {
-    /// Returns the string by which signatures are compared. Within one build, each occurrence has the same.
+    /// Returns the string by which signatures are compared. It lacks the place in the source code.
     ///
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
-        // This removes the values from a program's last error.
-        let mask = with_json_messages;
+        self.key_with(Masking::MESSAGE)
+    }
+
+    fn key_with(&self, masking: Masking) -> String {
+        let mask = &|text: &str| masking.message(text);
+        let without_operands = &|text: &str| masking.operands(text);
+        let without_values = &|text: &str| masking.values(text);
         match self {
             Self::Exit { role, code, origin } => {
                 format!("exit {code}: {role}{}", origin.key(mask))
@@ -211,15 +219,17 @@ impl FailureSignature {
             }
             Self::Rule { key } => key.clone(),
             Self::Stall { claim, role, error, last_line, .. } => {
-                let error = error.as_deref().or(last_line.as_deref());
-                format!("stall: {claim}: {role}: {}", mask(error.unwrap_or_default()))
+                let error = error.as_deref().or(last_line.as_deref()).unwrap_or_default();
+                // Where an excerpt ends depends on the lengths of its numbers.
+                let masking = if error.ends_with('…') { Masking::SHORT } else { masking };
+                format!("stall: {claim}: {role}: {}", masking.message(error))
             }
             Self::Check { verdict, violation } => match (verdict, violation.kind()) {
                 // The suffix tells a check that ran out of budget from one that failed.
                 (Verdict::Undecided, ViolationKind::Linearizable | ViolationKind::History) => {
                     format!("{} (undecided)", violation.signature())
                 }
-                _ => comparable(violation).signature(),
+                _ => comparable(violation).masked_claim(masking.length),
             },
         }
     }
@@ -248,7 +258,9 @@ impl FailureSignature {
             Self::Anomaly { class, fate: Some(_) } => {
                 vec![Self::Anomaly { class: class.clone(), fate: None }]
             }
-            Self::Stall { error: Some(_), .. } => vec![self.clone().without_message()],
+            Self::Stall { error: Some(_), .. } | Self::Stall { last_line: Some(_), .. } => {
+                vec![self.clone().without_message()]
+            }
             _ => Vec::new(),
         }
     }
@@ -270,27 +282,39 @@ impl FailureSignature {
         }
     }
 
-    /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
-    /// same when a Rust panic moves to another line of its file. That of a deadlock does not.
-    pub fn id(&self) -> String {
-        let portable = match self {
-            // Two deadlocks in one function differ in nothing but their lines.
-            Self::Check { violation, .. } if violation.kind() == ViolationKind::Deadlock => self.key(),
-            Self::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
-                let path = place.rsplitn(3, ':').last().unwrap_or_default();
-                // Strip an absolute path up to `/src/`, since dependencies are in different folders on different hosts.
-                let file = if path.starts_with('/') { path.rsplit_once("/src/") } else { None };
-                let file = file.map_or(path, |(_, file)| file);
-                format!("{} at {file}", comparable(violation).portable_signature())
-            }
-            _ => self.key(),
+    pub(super) fn origin(&self) -> Option<&ErrorOrigin> {
+        match self {
+            Self::Exit { origin, .. }
+            | Self::Signal { origin, .. }
+            | Self::Sanitizer { origin, .. }
+            | Self::Test { cause: origin, .. } => Some(origin),
+            _ => None,
+        }
+    }
+
+    /// Returns the key in older stored files, which cut messages short.
+    pub fn former_key(&self) -> String {
+        self.key_with(Masking::SHORT)
+    }
+
+    /// Returns the id in older files of known failures. Different bugs may share it, so it accepts none.
+    pub(super) fn former_id(&self) -> String {
+        let key = self.former_key();
+        let Self::Check { violation: violation @ Violation { place: Some(place), .. }, .. } = self else {
+            return id_of(&key);
         };
-        format!("{:.ID_LENGTH$}", hash_text(portable.as_bytes()))
+        let file = code_site::file_of(place);
+        let at = match violation.kind() {
+            ViolationKind::Deadlock => place,
+            _ if file.starts_with('/') => file.rsplit_once("/src/").map_or(file, |(_, rest)| rest),
+            _ => file,
+        };
+        id_of(&format!("{key} at {at}"))
     }
 }
 
 /// Returns a violation without the parts of a panic's message that differ from run to run.
-pub(super) fn comparable(violation: &Violation) -> Violation {
+fn comparable(violation: &Violation) -> Violation {
     let mut violation = violation.clone();
     if violation.kind() == ViolationKind::Panic && violation.place.is_some() {
         violation.claim = without_numbered_names(&violation.claim);
@@ -320,6 +344,9 @@ pub struct ErrorOrigin {
     /// The source code of a failed assertion. It is compared exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
+    /// The file, line and column of a Rust panic whose message many places have. It is not part of a signature's key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub place: Option<String>,
     /// Stored findings may have this key. It is carried along, and never read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub superseded: Option<Box<ErrorOrigin>>,
@@ -336,7 +363,7 @@ impl ErrorOrigin {
     }
 
     /// Returns the origin's part of a key. `mask` removes the values from a message.
-    pub(super) fn key(&self, mask: fn(&str) -> String) -> String {
+    pub(super) fn key(&self, mask: &dyn Fn(&str) -> String) -> String {
         let frames = self.frames.iter().map(|function| format!(" < {function}"));
         let message =
             self.message.iter().chain(&self.last_line).map(|message| format!(": {}", mask(message)));
@@ -349,45 +376,65 @@ impl ErrorOrigin {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::outcome::{Failure, Tolerance};
 
-    fn panic_at(place: &str) -> FailureSignature {
-        let violation = Violation { place: Some(place.into()), ..Violation::new("panic", "lost 3", "") };
-        FailureSignature::Check { verdict: Verdict::Safety, violation }
+    fn panic(message: &str, place: &str) -> Failure {
+        let violation = Violation { place: Some(place.into()), ..Violation::new("panic", message, "") };
+        Failure::new(Verdict::Safety, violation)
     }
 
     #[test]
     fn one_assertion_is_one_failure_whatever_it_names() {
-        let of = |message: &str| FailureSignature::Check {
-            verdict: Verdict::Safety,
-            violation: Violation { place: Some("a.rs:1:1".into()), ..Violation::new("panic", message, "") },
-        };
-        let [one, other] = ["T7-N2 of node1 is stale", "T1234-N3 of node2 is stale"].map(of);
-        assert!(one.key() == other.key() && one.id() == other.id());
-        let [one, other] = [9, 1234].map(|index| of(&format!("index: {index}, ").repeat(20)));
-        assert!(one.key() == other.key() && one.id() == other.id());
+        let id = |message: &str| panic(message, "a.rs:1:1").id();
+        assert_eq!(id("T7-N2 of node1 is stale"), id("T1234-N3 of node2 is stale"));
+        for count in [20, 200] {
+            let [one, other] = [9, 1234].map(|index| format!("index: {index}, ").repeat(count));
+            assert_eq!(id(&one), id(&other));
+        }
         for constant in ["I4 is violated", "SAFE2: no", "assertion failed: x1 > 0", "a u64, 7 Utf8Error"] {
-            let FailureSignature::Check { violation, .. } = of(constant) else { unreachable!() };
+            let violation = panic(constant, "a.rs:1:1").violation;
             assert_eq!(comparable(&violation), violation);
         }
     }
 
     #[test]
-    fn the_id_of_a_deadlock_has_its_lines() {
-        let id_at = |place: Option<&str>| {
-            let violation = Violation::new("deadlock", "something can still happen", "");
-            let violation = Violation { place: place.map(str::to_owned), ..violation };
-            FailureSignature::Check { verdict: Verdict::Liveness, violation }.id()
-        };
-        assert_ne!(id_at(Some("a.rs:3; a.rs:5")), id_at(Some("a.rs:3; a.rs:9")));
-        // A stored finding may lack the lines.
-        assert!(hash_text("deadlock: something can still happen".as_bytes()).starts_with(&id_at(None)));
+    fn the_end_of_a_long_message_counts() {
+        let [one, other] = ["lost", "torn"].map(|end| panic(&("word ".repeat(40) + end), "a.rs:1:1"));
+        assert_ne!(one.id(), other.id());
+        assert_eq!(one.identity.former_id(), other.identity.former_id());
     }
 
     #[test]
-    fn the_id_of_a_panic_survives_a_moved_line_and_another_host() {
-        assert_ne!(panic_at("src/a.rs:3:5").key(), panic_at("src/a.rs:9:5").key());
-        assert_eq!(panic_at("src/a.rs:3:5").id(), panic_at("src/a.rs:9:1").id());
-        assert_ne!(panic_at("src/a.rs:3:5").id(), panic_at("src/b.rs:3:5").id());
-        assert_eq!(panic_at("/me/dep/src/a.rs:3:5").id(), panic_at("/ci/dep/src/a.rs:3:5").id());
+    fn without_its_source_the_id_of_a_deadlock_has_its_lines() {
+        let id_at = |place: Option<&str>| {
+            let violation = Violation::new("deadlock", "something can still happen", "");
+            Failure::new(Verdict::Liveness, Violation { place: place.map(str::to_owned), ..violation })
+                .with_code()
+                .id()
+        };
+        assert_eq!(
+            id_at(Some("a.rs:3; a.rs:5")),
+            id_of("deadlock: something can still happen at a.rs:3; a.rs:5")
+        );
+        // A stored finding may lack the lines.
+        assert_eq!(id_at(None), id_of("deadlock: something can still happen"));
+    }
+
+    #[test]
+    fn without_its_source_the_id_of_a_panic_has_its_line_but_not_its_host() {
+        let at = |place| panic("lost 3", place).with_code();
+        assert_ne!(at("src/a.rs:3:5").id(), at("src/a.rs:9:5").id());
+        assert!(at("src/a.rs:3:5").advice_on_id().unwrap().contains("the source of src/a.rs was not found"));
+        assert_eq!(at("/me/dep/src/a.rs:3:5").id(), at("/ci/dep/src/a.rs:3:5").id());
+        assert_eq!(
+            at("/rustc/1/library/core/src/a.rs:3:5").id(),
+            at("/rustc/2/library/core/src/a.rs:9:5").id()
+        );
+        assert_eq!(at("src/a.rs:3:5").identity.former_id(), id_of("panic: lost # at src/a.rs"));
+        // A finding from a host with the source matches a run without it, and the other way round.
+        let mut named = at("src/a.rs:9:5");
+        named.details.code = Some("fn a".into());
+        assert!(named.recurs_as(&at("src/a.rs:3:5"), Tolerance::OtherBuild));
+        assert!(at("src/a.rs:3:5").recurs_as(&named, Tolerance::OtherBuild));
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use stormglass_sim::process::Exit;
 
+use super::Failure;
 use super::signature::{ErrorOrigin, FailureSignature};
 
 /// One failure of a test. Each failed assertion of the test is a separate failure.
@@ -45,6 +46,8 @@ pub struct Symptoms {
     pub origin: ErrorOrigin,
     /// Its further reasons, such as the other members of an exception group.
     pub further_origins: Vec<ErrorOrigin>,
+    /// The lines that stand for the reason: all those of a check, or the last one of a program that has named no reason.
+    pub output: Vec<String>,
     /// Whether `origin` passes over the program's last error on purpose, because the program has survived that.
     pub ignores_last_error: bool,
     /// Whether the reason is a failed assertion, a panic or a programming error, and so no deliberate exit.
@@ -90,6 +93,26 @@ impl Symptoms {
         self.report = TestReport { failures, ..TestReport::default() };
     }
 
+    /// Returns a copy of `failure` for each signature, with its details. `child` is the last child that has failed.
+    pub(super) fn failures(
+        mut self,
+        failure: Failure,
+        role: &str,
+        exit: Exit,
+        child: Option<&str>,
+    ) -> Vec<Failure> {
+        let mut output = std::mem::take(&mut self.output);
+        if !self.report.failures.is_empty() {
+            output.clear();
+        }
+        let with_details = |failure: Failure| {
+            let mut failure = failure.with_code().with_output(&output);
+            failure.details.child = child.filter(|_| failure.is_silent()).map(str::to_owned);
+            failure
+        };
+        failure.split(self.identities(role, exit)).into_iter().map(with_details).collect()
+    }
+
     /// Returns the distinct signatures for a program whose exit counts as a failure: those of its failed tests, plus
     /// those of the exit itself unless the tests explain it.
     pub fn identities(self, role: &str, exit: Exit) -> Vec<FailureSignature> {
@@ -119,7 +142,8 @@ impl Symptoms {
         }
         let tests = failures.iter().map(|test| test.clone().into_identity(role));
         let mut keys = BTreeSet::new();
-        tests.chain(others).filter(|identity| keys.insert(identity.key())).collect()
+        let place = |identity: &FailureSignature| identity.origin()?.place.clone();
+        tests.chain(others).filter(|identity| keys.insert((identity.key(), place(identity)))).collect()
     }
 }
 

@@ -11,6 +11,9 @@ use crate::support::value_text::{cut, without_runs};
 /// The maximum number of characters of a headline.
 const MAX_LENGTH: usize = 240;
 
+/// The number of lines of a check that a headline shows.
+const SHOWN_LINES: usize = 3;
+
 /// Says in one line what went wrong in one failure of a run.
 pub fn title(failure: &Failure, outcome: &RunResult) -> String {
     let of_claim = || {
@@ -18,6 +21,12 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
             .map_or_else(|| of_check(failure.verdict, &failure.violation), str::to_owned)
     };
     let text = match &failure.identity {
+        FailureSignature::Exit { role, code, .. } if !failure.details.output.is_empty() => {
+            // The last lines are the most likely to say what is wrong.
+            let lines = &failure.details.output;
+            let shown = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("; ");
+            ended(role, Exit::Code(*code), &ErrorOrigin::of(shown))
+        }
         FailureSignature::Exit { role, code, origin } => ended(role, Exit::Code(*code), origin),
         FailureSignature::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
         FailureSignature::Test { role, name, assertion: None, .. } => format!("{role}: {name} failed"),
@@ -51,6 +60,8 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         }
         FailureSignature::Check { .. } | FailureSignature::Rule { .. } => of_claim(),
     };
+    let child = failure.details.child.iter().map(|child| format!(", after `{child}` had failed"));
+    let text = text + &child.collect::<String>();
     printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")
 }
 

@@ -172,6 +172,7 @@ impl<'a> FailureOverview<'a> {
         let mut facts = vec![format!("id {}, in {}", report.failure.id(), rate(&report, runs))];
         facts[0].extend(report.runs.map(|group| seed_list(&group.seeds, group.count)));
         facts.extend(acceptance(&report));
+        facts.extend(report.failure.advice_on_id());
         facts.extend(report.known_rate.map(|rate| threshold(rate, runs)));
         // A full disk may have kept a finding from being saved.
         let samples = report.runs.into_iter().flat_map(|group| &group.findings);

@@ -153,7 +153,7 @@ impl Overview<'_> {
             for report in
                 tally.failure_reports().filter(|report| report.known.is_none() && report.rejection.is_none())
             {
-                let (Some(runs), Some(id)) = (report.runs, report.failure.listable_ids().next()) else {
+                let (Some(runs), Some(id)) = (report.runs, report.failure.listable_id()) else {
                     continue;
                 };
                 let rate = FailureRate { failed: runs.count, runs: tally.runs };

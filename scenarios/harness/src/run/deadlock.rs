@@ -53,7 +53,8 @@ impl Deadlocks {
             *failure = Failure::new(
                 failure.verdict,
                 Violation { place: self.of_world.clone(), ..failure.violation.clone() },
-            );
+            )
+            .with_code();
         }
         failures.extend_from_slice(&self.of_processes);
     }
@@ -78,7 +79,7 @@ fn failure_of_process(name: &str, rest: Rest, all: &[Waiting]) -> Option<Failure
     let witness = format!("{}\n{advice}", waits::witness(&head, &own));
     let violation = Violation::new(ViolationKind::Deadlock.name(), "something can still happen", witness);
     let violation = Violation { node: Some(name.to_owned()), place: places(&own), ..violation };
-    Some(Failure::new(Verdict::Liveness, violation))
+    Some(Failure::new(Verdict::Liveness, violation).with_code())
 }
 
 /// Returns the places that identify a deadlock. Which other tasks are idle, and which task a caller joins, depends on the

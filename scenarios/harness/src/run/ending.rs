@@ -4,7 +4,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use stormglass_checker::{CollectByInsert, export};
-use stormglass_sim::{Finding, FindingKind, Outcome, Schedule, Sim};
+use stormglass_sim::{FindingKind, Outcome, Schedule, Sim};
 
 use super::costs::CpuCosts;
 use super::deadlock::Deadlocks;
@@ -132,7 +132,7 @@ impl EndedRun<'_> {
     /// Returns all failures and the other evidence. With `exports_history`, that includes the file for `--history`.
     fn check(&self, exports_history: bool) -> (Vec<Failure>, CollectedEvidence) {
         let evidence = &self.context.evidence;
-        let find_failures = || all_failures(evidence, &self.world.findings);
+        let find_failures = || all_failures(evidence, &self.world);
         if !exports_history {
             return (find_failures(), evidence.take_collected());
         }
@@ -250,13 +250,13 @@ fn take_weather(collected: &mut CollectedEvidence, faults: &[FaultRecord]) -> Ve
 }
 
 /// Collects the failures that the story and the simulator have reported, and runs the final checks.
-fn all_failures(evidence: &RunEvidence, findings: &[Finding]) -> Vec<Failure> {
+fn all_failures(evidence: &RunEvidence, world: &Outcome<()>) -> Vec<Failure> {
     let ended_by = evidence.ended_by();
     // A story that ends its run leaves a finding in the world, which repeats what the story reported.
     let has_reported = ended_by.is_some() || evidence.is_inconclusive();
     let is_duplicate = |kind| has_reported && matches!(kind, FindingKind::Claim | FindingKind::Invariant);
-    let of_world: Vec<_> =
-        findings.iter().filter(|finding| !is_duplicate(finding.kind)).map(verdict::failure_of).collect();
+    let findings = world.findings.iter().filter(|finding| !is_duplicate(finding.kind));
+    let of_world: Vec<_> = findings.map(|finding| verdict::failure_of(finding, &world.properties)).collect();
     let ended_by = of_world.iter().map(|failure| failure.verdict).chain(ended_by).max();
     let (mut found, final_checks) = evidence.take_failures();
     found.extend(of_world);

@@ -125,7 +125,7 @@ pub struct RunRequest {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_experiment: bool,
     /// Whether this run must capture stack traces, because it will not be repeated if it fails.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub captures_stacks: bool,
     /// Whether the run is on the thread of a test, whose output the test runner may capture.
     #[serde(skip)]

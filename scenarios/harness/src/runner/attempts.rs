@@ -61,8 +61,7 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
                 mode.in_fork()
             }
             _ => {
-                let mut result =
-                    if lacks_places { with_places(host, story, request, mode, result) } else { result };
+                let mut result = with_places(host, story, request, mode, result, lacks_places);
                 if let Some(private) = &request.private_statics {
                     statics::add_clue(&mut result, private);
                 }
@@ -82,15 +81,23 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
     }
 }
 
-/// Repeats a run that may have a deadlock, and records where its futures wait. The repetition counts if it is the same run.
+/// Repeats a run to record where the futures of a possible deadlock wait, or which function has caused a panic within std.
+/// The repetition counts if it is the same run.
 fn with_places(
     host: &mut dyn Host,
     story: &Story,
     request: &RunRequest,
     mode: Mode,
     first: RunResult,
+    lacks_places: bool,
 ) -> RunResult {
-    let request = RunRequest { locates_futures: true, ..request.clone() };
+    let request = if lacks_places {
+        RunRequest { locates_futures: true, ..request.clone() }
+    } else if first.failures.iter().any(Failure::lacks_caller) {
+        RunRequest { captures_stacks: true, is_silent: true, ..request.clone() }
+    } else {
+        return first;
+    };
     let repeated = host.attempt(story, &request, mode).map(|attempt| attempt.result);
     repeated.filter(|repeated| repeated.digest == first.digest).unwrap_or(first)
 }

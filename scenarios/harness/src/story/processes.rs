@@ -6,7 +6,7 @@ use super::stage::Stage;
 use crate::outcome::verdict::{
     self, ChildExit, ChildRecord, Expectation, Hang, PriorFault, Process, ProcessEnd, ProcessKind,
 };
-use crate::outcome::{Failure, Verdict, Violation};
+use crate::outcome::{Failure, Violation};
 
 /// A handle for recording the starts and exits of one process. Clones update the same record.
 #[derive(Clone)]
@@ -82,7 +82,7 @@ impl ProcessLog {
         let role = self.role();
         let witness = format!("{role} ended with {}{details}{}", end.exit, end.output);
         let violation = Violation::new("claim", format!("{role} exits with 0"), witness);
-        Failure::new(Verdict::Safety, violation).split(end.symptoms.clone().identities(&role, end.exit))
+        self.with_record(|process| verdict::failures_of_exit(process, end, violation))
     }
 
     /// Returns the stage of the process.

@@ -22,6 +22,7 @@ use stormglass_sim::{NodeId, guard};
 pub use self::extent::SweepExtent;
 pub use self::plan::{SiteTrial, SiteTrials};
 use crate::faults::sites::{Side, SiteFault, relative_path, repair_disk, site_name};
+use crate::outcome::SweptFault;
 use crate::outcome::survey::{SiteVisit, Survey, SurveyedSite};
 use crate::run::branch::snapshot_before;
 use crate::story::stage::Stage;
@@ -212,6 +213,8 @@ impl Sweeper {
             log.strike_site(key_of(&due.site));
             log.add_site_fault(world, self.node, kind, &place);
         });
+        let site = place_of(due.fault, &due.site, &due.site);
+        self.stage.context().evidence.note_swept_fault(SweptFault { kind: kind.written(), site });
         if kind == Kind::PowerLosses {
             before_power_loss();
         }

@@ -123,7 +123,7 @@ impl Exec {
         campaign
             .warnings
             .extend(warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text.to_owned())));
-        let of_second_run = whole.failures.iter().map(|failure| failure.key()).collect();
+        let of_second_run = whole.failures.iter().map(|failure| failure.id()).collect();
         Ok(Some((SweepRun::Trial { checks_unfinished, of_second_run }, survey.plan(&SWEPT_KINDS))))
     }
 

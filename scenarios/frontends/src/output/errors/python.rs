@@ -225,6 +225,7 @@ impl Exception {
         self.statements.reverse();
         ErrorOrigin {
             last_line: None,
+            place: None,
             superseded: None,
             statement: (is_assertion && !self.statements.is_empty()).then(|| self.statements.join(" < ")),
             frames: Vec::from_iter(self.own_function.or(self.innermost_function)),

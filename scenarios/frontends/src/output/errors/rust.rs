@@ -117,6 +117,7 @@ impl Panic {
         let function =
             self.own_function.clone().filter(|_| is_generic || contains_any(&self.location, &LIBRARIES));
         ErrorOrigin {
+            place: is_generic.then(|| self.location.trim_end_matches(':').to_owned()),
             frames: [place].into_iter().chain(function).collect(),
             ..ErrorOrigin::of(&self.message)
         }

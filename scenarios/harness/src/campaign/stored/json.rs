@@ -11,8 +11,8 @@ use stormglass_sim::Schedule;
 
 use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::outcome::{
-    Clue, Controls, EventCounts, Examination, Failure, FailureSignature, MissingEvidence, PhaseCosts,
-    RunOptions, RunOrigin, RunResult, StoryKind, Tested, Verdict, Violation, hex, is_default,
+    Clue, Controls, EventCounts, Examination, Failure, FailureDetails, FailureSignature, MissingEvidence,
+    PhaseCosts, RunOptions, RunOrigin, RunResult, StoryKind, Tested, Verdict, Violation, hex, is_default,
 };
 
 #[derive(Serialize, Deserialize)]
@@ -99,6 +99,8 @@ struct JsonFailure {
     identity: Option<FailureSignature>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     former: Option<FailureSignature>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    details: FailureDetails,
 }
 
 /// Returns whether a signature says more than which check and claim were violated.
@@ -113,19 +115,22 @@ fn failures_of(verdict: Verdict, fall: Violation, identities: Vec<FailureSignatu
 
 impl JsonFailure {
     fn new(failure: Failure, fall: Option<&Violation>) -> JsonFailure {
-        let Failure { verdict, violation, identity, former } = failure;
+        let id = failure.id();
+        let Failure { verdict, violation, identity, former, details } = failure;
         JsonFailure {
-            id: identity.id(),
+            id,
             verdict,
             violation: (Some(&violation) != fall).then_some(violation),
             identity: is_specific(&identity).then_some(identity),
             former,
+            details,
         }
     }
 
     fn read(self, fall: &Violation) -> Failure {
         let plain = Failure::new(self.verdict, self.violation.unwrap_or_else(|| fall.clone()));
-        Failure { identity: self.identity.unwrap_or(plain.identity), former: self.former, ..plain }
+        let identity = self.identity.unwrap_or(plain.identity);
+        Failure { identity, former: self.former, details: self.details, ..plain }
     }
 }
 
@@ -244,6 +249,7 @@ mod tests {
             Failure { former: Some(anomaly("G")), ..history.identified_as(anomaly("G0")) },
             Failure::new(Verdict::Liveness, Violation::new("converges", "it ends", "it does not")),
         ];
+        run.failures[2].details.fault = Some("crashes".into());
         run.rules.known.insert("0123456789".into());
         run.tested.restarts = 2;
         RunResult {

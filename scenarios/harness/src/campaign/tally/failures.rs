@@ -237,17 +237,4 @@ impl StoryTally {
             && self.failures.values().all(is_valid)
             && self.known_rates.values().all(|rate| rate.is_possible())
     }
-
-    /// Warns if one known entry matches several distinct failures, since it could hide a new bug.
-    pub(super) fn warn_of_shared_ids(&mut self) {
-        let mut counts = BTreeMap::<String, u64>::new();
-        for report in self.failure_reports().filter(|report| report.known.is_some()) {
-            *counts.entry(report.failure.id()).or_default() += 1;
-        }
-        for (id, count) in counts.into_iter().filter(|(_, count)| *count > 1) {
-            self.warnings.push(format!(
-                "the known failure {id} matches {count} panics in one file: give each its own message"
-            ));
-        }
-    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use super::failures::FailureReport;
 use crate::campaign::{FailureRate, StoryTally};
 use crate::outcome::{Failure, ID_LENGTH, Remark, RunOptions, names_story_file};
 use crate::story::Story;
@@ -77,12 +78,13 @@ impl KnownFailures {
 
     /// Returns the entry that lists a failure.
     pub(crate) fn entry<'a>(&'a self, failure: &Failure, story: &'a str) -> Option<&'a KnownFailure> {
-        failure.listable_ids().find_map(|id| self.of_story(story).find(|entry| entry.id == id))
+        let id = failure.listable_id()?;
+        self.of_story(story).find(|entry| entry.id == id)
     }
 
     /// Returns a message for each known failure of the tally's story that did not occur in any run.
     pub(crate) fn unseen_entries(&self, tally: &StoryTally) -> Vec<String> {
-        let seen: BTreeSet<_> = tally.failure_reports().flat_map(|report| report.failure.ids()).collect();
+        let seen: BTreeSet<_> = tally.failure_reports().map(|report| report.failure.id()).collect();
         let runs = &tally.runs.to_string();
         let unseen = self.of_story(&tally.story).filter(|entry| !seen.contains(&entry.id));
         let message = |KnownFailure { place, id, reason, .. }: &KnownFailure| {
@@ -91,24 +93,28 @@ impl KnownFailures {
         unseen.filter(|entry| self.successors(entry, tally).is_empty()).map(message).collect()
     }
 
-    /// Returns a message for each entry whose id lacks the cause that a failure of the tally has.
+    /// Returns a message for each entry whose id is a former, less specific one of a failure of the tally.
     pub(crate) fn replacements(&self, tally: &StoryTally) -> Vec<String> {
         let mut messages = Vec::new();
         for entry @ KnownFailure { place, id, story, reason, .. } in self.of_story(&tally.story) {
             messages.extend(self.successors(entry, tally).iter().map(|new| {
-                format!("{place}: the id {id} does not tell causes apart; if {new} is the same bug, write `{new} {story}: {reason}`")
+                let (new, failed) = (new.failure.id(), new.runs.map_or(0, |group| group.count));
+                let line = match entry.rate {
+                    _ if place == story => format!("known = [\"{new}\"]"),
+                    Some(_) if failed > 0 => format!("{new} {} {story}: {reason}", FailureRate { failed, runs: tally.runs }),
+                    _ => format!("{new} {story}: {reason}"),
+                };
+                format!("{place}: the id {id} does not tell causes apart; if {new} is the same bug, write `{line}`")
             }));
         }
         messages
     }
 
-    /// Returns the ids of the unlisted failures that would match an entry without their causes.
-    fn successors(&self, entry: &KnownFailure, tally: &StoryTally) -> Vec<String> {
-        let failures = tally.failure_reports().map(|report| report.failure);
-        let unlisted = failures.filter(|failure| self.entry(failure, &tally.story).is_none());
-        let alike =
-            unlisted.filter(|failure| failure.coarse_identities().any(|coarse| coarse.id() == entry.id));
-        alike.map(|failure| failure.id()).collect()
+    /// Returns the unlisted failures that have the id of an entry as a former one.
+    fn successors<'a>(&self, entry: &KnownFailure, tally: &'a StoryTally) -> Vec<FailureReport<'a>> {
+        let unlisted =
+            tally.failure_reports().filter(|report| self.entry(report.failure, &tally.story).is_none());
+        unlisted.filter(|report| report.failure.former_ids().any(|id| id == entry.id)).collect()
     }
 }
 

@@ -279,7 +279,6 @@ impl StoryTally {
     pub(crate) fn add_warnings(&mut self, has_planted_bug: bool) {
         self.warnings.clear();
         self.warnings.extend(self.rehearsal_obstacle());
-        self.warn_of_shared_ids();
         if self.has_unverified_finding {
             self.warnings
                 .push("some findings of the corpus did not run, or are not shown to be fixed".to_owned());

@@ -164,19 +164,6 @@ fn partitions_that_block_nothing_count_neither_way() {
 }
 
 #[test]
-fn a_known_id_that_covers_two_panics_is_undecided() {
-    let mut tally = StoryTally::new(&story());
-    for (place, verdict) in [("a.rs:3:5", Verdict::Holds), ("a.rs:9:5", Verdict::Undecided)] {
-        let panic = Violation { place: Some(place.into()), ..Violation::new("panic", "lost", "") };
-        let run = RunResult::lost("kv/x", 0, None, Verdict::Safety, panic);
-        tally.count(&run);
-        tally.known.insert(run.failures[0].key(), "open".into());
-        tally.add_warnings(false);
-        assert_eq!(tally.verdict(), verdict);
-    }
-}
-
-#[test]
 fn an_inconclusive_run_does_not_make_up_for_partitions_that_block_nothing() {
     let mut tally = StoryTally::new(&story());
     let mut idle = RunResult { gaps: vec![MissingEvidence::NoTrafficBlocked], ..held(0) };

@@ -1,7 +1,7 @@
-//! Finds in a backtrace where the code under test has made a call that the simulator refuses.
+//! Finds in a backtrace where the code under test has made a call that is refused, or that panics within std.
 
 /// The crates whose functions only pass a call on.
-const PASSING: [&str; 7] = ["std", "core", "alloc", "stormglass_sim", "libc", "rustix", "nix"];
+const PASSING: [&str; 8] = ["__rustc", "std", "core", "alloc", "stormglass_sim", "libc", "rustix", "nix"];
 
 /// Returns the innermost Rust function of a backtrace outside of the `PASSING` crates, with its location if known.
 pub(crate) fn caller(backtrace: &str) -> Option<String> {

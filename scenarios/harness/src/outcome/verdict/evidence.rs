@@ -17,6 +17,7 @@ pub(crate) struct Evidence {
     /// The nodes and histories of a story in Rust.
     pub(crate) rust: RustStory,
     pub(crate) sanitizers: super::SanitizerReports,
+    pub(crate) swept_fault: Option<crate::outcome::SweptFault>,
     /// The virtual time at the end of the run.
     pub(crate) ended_at: Duration,
     /// For each check that the story has requested, whether it ran.

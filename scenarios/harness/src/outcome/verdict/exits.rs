@@ -126,13 +126,16 @@ pub(super) fn violation(process: &Process, end: &ProcessEnd) -> Violation {
 }
 
 /// Returns the failures of an exit, which `violation` describes.
-pub(super) fn failures(process: &Process, end: &ProcessEnd, violation: Violation) -> Vec<Failure> {
+pub(crate) fn failures(process: &Process, end: &ProcessEnd, violation: Violation) -> Vec<Failure> {
     let mut symptoms = end.symptoms.clone();
     // Ignore failed tests in a server's output: they may be log lines that resemble a test report.
     if matches!(process.expectation, Expectation::Server | Expectation::Resident) {
         symptoms.forget_tests();
     }
-    Failure::new(Verdict::Safety, violation).split(symptoms.identities(&process.identity_role, end.exit))
+    // The children of a server fail for many reasons that it survives.
+    let start = process.starts.last().filter(|_| !process.may_be_server());
+    let child = start.and_then(|start| start.children.last()).map(|record| record.child.name.as_str());
+    symptoms.failures(Failure::new(Verdict::Safety, violation), &process.identity_role, end.exit, child)
 }
 
 /// Returns the failure of a server that has got its stop signal, and has not ended within this time.
@@ -200,7 +203,7 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
             Exit::Code(code) => FailureSignature::Exit { role, code, origin },
             _ => return None,
         };
-        Some(Failure::new(Verdict::Safety, violation).identified_as(identity))
+        Some(Failure::new(Verdict::Safety, violation).identified_as(identity).with_code())
     })
 }
 

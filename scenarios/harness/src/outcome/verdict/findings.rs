@@ -1,10 +1,13 @@
 //! Converts the findings of a world, such as panics and false assertions, to failures.
 
-use stormglass_sim::{Finding, FindingKind};
+use std::collections::BTreeMap;
+
+use stormglass_sim::{Finding, FindingKind, Tally};
 
 use crate::outcome::{Failure, Verdict, Violation};
 
-pub(crate) fn failure_of(finding: &Finding) -> Failure {
+/// Returns the failure of a finding. `properties` are those that the world has evaluated, by name.
+pub(crate) fn failure_of(finding: &Finding, properties: &BTreeMap<String, Tally>) -> Failure {
     // `oracle` is the name of the check. If `claim` is `None`, it is taken from the message.
     let (verdict, oracle, claim) = match finding.kind {
         FindingKind::Panic => (Verdict::Safety, "panic", None),
@@ -25,14 +28,32 @@ pub(crate) fn failure_of(finding: &Finding) -> Failure {
     // Leave out the head of the message if it is already the claim.
     let witness = if is_panic || claim != head { message } else { detail };
     let mut violation = Violation::new(oracle, claim, witness);
+    let caller = finding.backtrace.as_deref().and_then(super::caller::caller);
     if finding.kind == FindingKind::Refused
-        && let Some(caller) = finding.backtrace.as_deref().and_then(super::caller::caller)
+        && let Some(caller) = &caller
     {
         violation.witness += &format!(" (called by {caller})");
     }
     violation.node = finding.node.clone();
     violation.place = place.map(str::to_owned);
-    Failure::new(verdict, violation)
+    let mut failure = Failure::new(verdict, violation).with_code();
+    if failure.lacks_caller() {
+        // The line, the type arguments and the number of a closure are not stable.
+        let function = caller
+            .as_deref()
+            .and_then(|caller| caller.split(" (").next()?.split("::{").next()?.split("::<").next());
+        failure.details.code = function.map(str::to_owned);
+    }
+    failure.details.name = match finding.kind {
+        FindingKind::Refused => message.lines().next().map(str::to_owned),
+        // A name is a constant, so its numbers count, and so does what follows a colon in it.
+        FindingKind::Always => {
+            let name = properties.keys().rfind(|name| message.starts_with(*name));
+            name.filter(|name| !failure.key().contains(*name)).cloned()
+        }
+        _ => None,
+    };
+    failure
 }
 
 /// Splits the message of a panic, `text (src/main.rs:3:5)`, into text and place.

@@ -31,7 +31,7 @@ use super::{
 use crate::support::printable;
 pub use command::{COMMAND_CLAIM, Hang, HangCause};
 pub(crate) use evidence::Evidence;
-pub(crate) use exits::{hang_in_stop, survives_last_exit};
+pub(crate) use exits::{failures as failures_of_exit, hang_in_stop, survives_last_exit};
 pub(crate) use findings::failure_of;
 pub use process::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};
 pub(crate) use process::{ChildRecord, Execution};
@@ -80,7 +80,11 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     let RunRecord { extent, evidence, activity, mut failures, rules: options, inconclusive } = record;
     let mut tested = Tested::of(&activity);
     evidence.summarize(&mut tested);
+    let reported: Vec<_> = failures.iter().map(Failure::key).collect();
     let gaps = check_end_of_run(extent, &evidence, &activity, &mut failures, &mut tested);
+    for failure in failures.iter_mut().filter(|failure| !reported.contains(&failure.key())) {
+        failure.add_fault(evidence.swept_fault.as_ref());
+    }
     if inconclusive.is_some() {
         failures.retain(|failure| matches!(failure.verdict, Verdict::Safety | Verdict::Broken));
         if failures.is_empty() {
@@ -106,7 +110,9 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     }
     // Known failures go last. Verdicts are ordered from `Holds` up to `Broken`. Equally severe failures keep their
     // order, since the first often causes the later ones.
-    failures.sort_by_cached_key(|failure| (options.knows(failure), Reverse(failure.verdict)));
+    failures.sort_by_cached_key(|failure| {
+        (options.knows(failure), options.continues_after(failure), Reverse(failure.verdict))
+    });
     let mut keys = BTreeSet::new();
     failures.retain(|failure| keys.insert(failure.key()));
     let verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(Verdict::Holds);

@@ -247,17 +247,18 @@ impl Process {
         self.starts.last()?.end.as_ref()
     }
 
-    /// Returns the error message and stack with which the process last ended by itself.
-    fn last_error(&self) -> Option<&ErrorOrigin> {
-        Some(&self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin)
+    /// Returns the symptoms with which the process last ended by itself.
+    fn last_symptoms(&self) -> Option<&Symptoms> {
+        Some(&self.starts.iter().rev().find_map(Execution::own_end)?.symptoms)
     }
 
     pub(crate) fn last_exit_message(&self) -> Option<String> {
-        self.last_error()?.message.clone()
+        self.last_symptoms()?.origin.message.clone()
     }
 
     pub(crate) fn last_exit_line(&self) -> Option<String> {
-        self.last_error()?.last_line.clone()
+        let symptoms = self.last_symptoms()?;
+        symptoms.origin.last_line.as_ref().or(symptoms.output.last()).cloned()
     }
 
     pub(super) fn has_succeeded(&self) -> bool {

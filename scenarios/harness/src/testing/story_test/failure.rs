@@ -69,14 +69,20 @@ impl FailedRun {
     /// Returns the line with the ids by which the setting `known` can accept the failures.
     fn id_line(&self, settings: &Settings) -> Option<String> {
         let unknown = self.outcome.failures.iter().filter(|failure| !self.outcome.rules.knows(failure));
-        let ids: Vec<_> = unknown.filter_map(|failure| failure.listable_ids().next()).collect();
+        let ids: Vec<_> = unknown.clone().filter_map(|failure| failure.listable_id()).collect();
         if ids.is_empty() {
             return None;
         }
-        let advice = match &self.kept {
-            Some(kept) if ids.iter().all(|id| settings.knows(id)) => format!(
+        let former = unknown
+            .flat_map(|failure| failure.former_ids())
+            .find(|id| settings.knows(id) && !ids.contains(id));
+        let advice = match (&self.kept, former) {
+            (Some(kept), _) if ids.iter().all(|id| settings.knows(id)) => format!(
                 "it is known, but a kept failure always fails the test: delete {} unless it was fixed",
                 kept.path.display()
+            ),
+            (_, Some(former)) => format!(
+                "the id {former} does not tell causes apart; if this is the same bug, replace it by {ids:?} and delete the kept file"
             ),
             _ => format!("to tolerate it for now, set known = {ids:?} and delete the kept file"),
         };

@@ -84,7 +84,8 @@ pub(crate) struct CollectedEvidence {
 
 impl EvidenceState {
     fn add(&mut self, failures: Vec<Failure>) {
-        for failure in failures {
+        for mut failure in failures {
+            failure.add_fault(self.collected.facts.swept_fault.as_ref());
             if self.signatures.insert(failure.key()) {
                 self.failures.push(failure);
             }
@@ -144,12 +145,20 @@ impl RunEvidence {
 
     /// Reports a violation after which the system can continue. The run ends unless the user has listed all its
     /// failures as known, since those must not hide a later one.
-    pub fn report(&self, failures: Vec<Failure>) {
-        if failures.iter().all(|failure| self.setup.options.knows(failure)) {
+    pub fn report(&self, mut failures: Vec<Failure>) {
+        for failure in &mut failures {
+            failure.add_fault(self.state.borrow().collected.facts.swept_fault.as_ref());
+        }
+        if failures.iter().all(|failure| self.setup.options.continues_after(failure)) {
             self.state.borrow_mut().add(failures);
         } else {
             self.end_with(failures);
         }
+    }
+
+    /// Makes the fault of a sweep part of the ids of all later failures. A power loss that only exposes it does not count.
+    pub(crate) fn note_swept_fault(&self, fault: crate::outcome::SweptFault) {
+        self.state.borrow_mut().collected.facts.swept_fault.get_or_insert(fault);
     }
 
     /// Sets the callback that examines the programs when a failure ends the run.

@@ -1,0 +1,196 @@
+//! Tests that a known failure hides no other bug, and that an id survives what has nothing to do with its bug.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::time::Duration;
+
+use stormglass::Story;
+
+use crate::Test;
+use crate::executables::story;
+use crate::shell::{AS_COMMAND, Finished, command, finish};
+
+pub(crate) const TESTS: &[Test] = &[
+    ("two_ids::all_other_bugs_may_be_known", all_other_bugs_may_be_known),
+    ("two_ids::an_old_line_is_answered_with_its_replacements", an_old_line_is_answered_with_its_replacements),
+    ("two_ids::refused_calls_differ", refused_calls_differ),
+];
+
+mod before {
+    include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/two_ids/before/src/bugs.rs"));
+}
+
+mod after {
+    include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/two_ids/after/src/bugs.rs"));
+}
+
+/// Panics within std, like `timeout`.
+fn lease(seconds: u64) -> Duration {
+    Duration::ZERO - Duration::from_secs(seconds)
+}
+
+fn timeout(seconds: u64) -> Duration {
+    Duration::from_secs(1) - Duration::from_secs(seconds)
+}
+
+/// Returns the stories of these tests, if `AS_COMMAND` names a bug in the form `before:BUG` or `after:BUG`.
+pub(crate) fn stories() -> Option<Vec<Story>> {
+    let choice = std::env::var(AS_COMMAND).ok()?;
+    let (version, bug) = choice.split_once(':')?;
+    let run = if version == "before" { before::run } else { after::run };
+    let bug: &str = bug.to_owned().leak();
+    let refuses = |stage: stormglass::Stage| async move {
+        let starts_program = stage.seed().0.is_multiple_of(2);
+        let node = stage.world().process("db", move || {
+            if starts_program {
+                _ = std::process::Command::new("true").status();
+            } else {
+                let (group, any) = ([239, 1, 2, 3].into(), [0; 4].into());
+                _ = std::net::UdpSocket::bind("0.0.0.0:0").unwrap().join_multicast_v4(&group, &any);
+            }
+        });
+        stage.world().wait(node).await;
+    };
+    Some(vec![
+        Story::new("rust/bug", "It has a bug", move |stage| async move { run(bug, stage.seed().0) }),
+        Story::new("rust/refused", "Its calls are refused", refuses),
+    ])
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Bug {
+    /// A name in `bugs.rs`.
+    Rust(&'static str),
+    /// The script of a node of a story file.
+    Server(&'static str),
+    Client(&'static str),
+    /// The script that `exec` runs.
+    Program(&'static str),
+    /// The script of `--check`.
+    Check(&'static str),
+    /// The script under `--faults`, and its check.
+    Sweep(&'static str, &'static str),
+}
+
+use Bug::{Check, Client, Program, Rust, Server, Sweep};
+
+const WHOLE: &str = "read l <f; case $l in old|new) ;; *) echo the file is empty; exit 1; esac";
+const SILENT: &str = "test -e f || exit 1";
+const UNSYNCED: Bug = Sweep("set -e; echo new >t; mv t f; exec sync .", WHOLE);
+
+const BUGS: [Bug; 29] = [
+    Rust("balance"),
+    Rust("members"),
+    Rust("first"),
+    Rust("second"),
+    Rust("twin"),
+    Rust("sender"),
+    Rust("receiver"),
+    Rust("lease"),
+    Rust("timeout"),
+    Rust("phase-1"),
+    Rust("phase-2"),
+    Server("echo log $n is short >&2; exit 1"),
+    Server("echo log $n is long >&2; exit 1"),
+    Client("echo the balance is $n; exit 1"),
+    Client("echo the stock is $n; exit 1"),
+    Client("ls none 2>/dev/null || exit 1"),
+    Client("cat none 2>/dev/null || exit 1"),
+    // These imitate the panics of an executable in Rust.
+    Program(
+        "echo \"thread 'main' panicked at a.rs:$((1 + moved)):10:\nattempt to add with overflow\"; exit 101",
+    ),
+    Program(
+        "echo \"thread 'main' panicked at a.rs:$((2 + moved)):10:\nattempt to add with overflow\"; exit 101",
+    ),
+    Program("echo Info is missing; exit 1"),
+    Check("echo debug symbols are lost >&2; exit 1"),
+    Check("echo $PWD/f is lost; echo see the manual; exit 1"),
+    Check("echo $PWD/f is torn; echo see the manual; exit 1"),
+    Check("echo [index] $n entries; exit 1"),
+    Check("echo [journal] $n entries; exit 1"),
+    UNSYNCED,
+    Sweep("echo new >t; sync t || exit 1; exec mv t f", WHOLE),
+    Sweep("rm f && true >f", SILENT),
+    Sweep("mv f t && true >f", SILENT),
+];
+
+impl Bug {
+    /// Tests the bug in a new folder. With `is_edited`, its lines have moved, and it gets another seed.
+    fn test(self, is_edited: bool, known: &BTreeSet<String>) -> Option<Finished> {
+        let (table, script, check) = match self {
+            Rust(_) => ("", "", ""),
+            Server(script) => ("node", script, ""),
+            Client(script) | Program(script) => ("client", script, ""),
+            Check(check) => ("", "", check),
+            Sweep(script, check) => ("", script, check),
+        };
+        let (seed, edit) = if is_edited { (78, "moved=1\n") } else { (3, "") };
+        let written = |script| format!("{edit}n={seed}\n{script}\n");
+        let folder = story(&format!("[[{table}]]\nname = 'db'\nrun = ['sh', 'c.sh']"), &written(script))?;
+        let folder = folder.path();
+        fs::write(folder.join("check.sh"), written(check)).unwrap();
+        fs::write(folder.join("a.rs"), format!("{edit}fn a() {{ x + 1; }}\nfn b() {{ x + 1; }}")).unwrap();
+        let (name, line, rest): (_, _, &[&str]) = match self {
+            Rust(_) => ("rust/bug", "fuzz rust/bug --seeds 1", &[]),
+            Server(_) | Client(_) => ("s.toml", "fuzz s.toml --seeds 1", &[]),
+            Program(_) => ("exec", "exec --seeds 1 --shrink-time 0", &["--", "sh", "c.sh"]),
+            Check(_) => {
+                ("exec", "exec --seeds 1 --shrink-time 0", &["--check", ". ./check.sh", "--", "true"])
+            }
+            Sweep(..) => (
+                "exec",
+                "exec --faults --shrink-time 0",
+                &["--setup", "echo old >f", "--check", ". ./check.sh", "--", "sh", "c.sh"],
+            ),
+        };
+        let lines: String = known.iter().flat_map(|id| [id, " ", name, ": it is open\n"]).collect();
+        fs::write(folder.join("known"), lines).unwrap();
+        let mut line = command(folder, &format!("{line} --from {seed} --jobs 1 --known known"));
+        if let Rust(bug) = self {
+            line.env(AS_COMMAND, format!("{}:{bug}", if is_edited { "after" } else { "before" }));
+        }
+        Some(finish(line.args(rest)))
+    }
+}
+
+/// Returns the ids in a summary.
+fn ids(ran: &Finished) -> BTreeSet<String> {
+    let ids = ran.out.lines().filter_map(|line| line.strip_prefix("    id ")?.get(..10));
+    ids.map(str::to_owned).collect()
+}
+
+fn all_other_bugs_may_be_known() {
+    let first = BUGS.iter().map(|bug| Some(ids(&bug.test(false, &BTreeSet::new())?.code(1))));
+    let Some(all) = first.collect::<Option<Vec<_>>>() else { return };
+    for (index, bug) in BUGS.into_iter().enumerate() {
+        let others = all[..index].iter().chain(&all[index + 1..]).flatten().cloned().collect();
+        let ran = bug.test(true, &others).unwrap();
+        assert!(ran.code == Some(1) && ids(&ran) == all[index], "{bug:?} had {:?}:\n{}", all[index], ran.out);
+        let count = ids(&ran).len();
+        ran.stdout(&format!("; {count} distinct failure"));
+    }
+}
+
+fn an_old_line_is_answered_with_its_replacements() {
+    // Earlier versions gave these ids to every bare `assert_eq!` of the file, and to every check without an error.
+    for (bug, old) in [(Rust("balance"), "efe65cfe6b"), (UNSYNCED, "75c65995be")] {
+        let Some(ran) = bug.test(false, &[old.to_owned()].into()) else { return };
+        let new = ids(&ran);
+        new.iter().fold(ran.code(1), |ran, id| {
+            ran.stdout(&format!("the id {old} does not tell causes apart; if {id} is the same bug"))
+        });
+        bug.test(true, &new).unwrap().code(0).stdout("only known failures");
+    }
+    Check("exit 1").test(false, &BTreeSet::new()).unwrap().code(1).stdout("it printed no reason");
+}
+
+fn refused_calls_differ() {
+    if !stormglass_sim::guard::COVERED {
+        return println!("SKIPPED: this platform has no linked processes");
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let mut line = command(folder.path(), "fuzz rust/refused --from 1 --seeds 4 --jobs 1");
+    let ran = finish(line.env(AS_COMMAND, "before:")).code(70);
+    assert_eq!(ids(&ran.stdout("4 failed; 2 distinct failures")).len(), 2);
+}
