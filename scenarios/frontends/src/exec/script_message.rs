@@ -11,7 +11,7 @@ use stormglass_sim::process::{Program, UNSUPPORTED_NOTE};
 use crate::output::{MAX_LINE, without_colors};
 
 /// The number of last lines that are kept.
-const MAX_LINES: usize = 1000;
+const MAX_LINES: usize = 200;
 
 #[derive(Default)]
 pub(super) struct ScriptMessage {

@@ -3,7 +3,7 @@
 //! Both come from the source file, since a test may be built without debug information. A parser such as `syn` would
 //! lengthen the build of every test, and matching brackets is enough here.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::{env, fs};
 
@@ -52,7 +52,9 @@ pub(super) fn portable(place: &str) -> &str {
 
 /// Returns the file, the function and the expression of a place, or `None` if its source is not found.
 pub(crate) fn name(place: &str) -> Option<String> {
-    let parsed = SourcePlace::parse(place).filter(|_| !is_in_std(place))?;
+    // The place may come from the output of a program, which must not get other files of the host into a finding.
+    let is_rust = |parsed: &SourcePlace<'_>| Path::new(parsed.file).extension().is_some_and(|it| it == "rs");
+    let parsed = SourcePlace::parse(place).filter(|parsed| is_rust(parsed) && !is_in_std(place))?;
     let site = guard::unguarded(|| {
         candidates(parsed.file).into_iter().find_map(|path| site_in(&fs::read_to_string(path).ok()?, &parsed))
     })?;
@@ -281,6 +283,10 @@ mod tests {
         assert_eq!(site("fn a() { ass@ert!(x) }"), None);
         assert_eq!(site("// @assert!(x)"), None);
         assert_eq!(name("no/such/file.rs:1:1"), None);
+        assert_eq!(name("Cargo.toml:1:1"), None);
+        assert!(
+            name(&format!("{}:{}", file!(), line!())).unwrap().contains("mod tests > fn other_text_than")
+        );
         for damaged in ["} } ) @x \"ä\\", "@x /* ä", "@x r#\"", "@x '\\", "fn { @x"] {
             assert!(site(damaged).is_some());
         }
