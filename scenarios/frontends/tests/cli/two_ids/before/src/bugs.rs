@@ -8,9 +8,9 @@ pub(super) fn run(bug: &str, n: u64) {
         "sender" | "receiver" => both(bug, n),
         "lease" => _ = super::lease(n),
         "timeout" => _ = super::timeout(n),
-        _ => stormglass_sim::always!(bug != "phase-1", "phase 1 ends"),
+        _ => stormglass_sim::always!(bug != "phase-1", "phase 1 ends", "in round {n}"),
     }
-    stormglass_sim::always!(bug != "phase-2", "phase 2 ends");
+    stormglass_sim::always!(bug != "phase-2", "phase 2 ends", "in round {n}");
 }
 
 fn balance(n: u64) {
