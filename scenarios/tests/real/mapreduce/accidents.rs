@@ -117,3 +117,25 @@ fn a_job_that_has_read_another_input_forgets_it_when_the_original_is_back() {
     mapreduce(folder, line).wait().code(0);
     assert_eq!(output(folder, "out", 1), "old 2\n");
 }
+
+/// Unlike a file that is moved, the input keeps all its timestamps.
+#[test]
+fn nothing_is_read_from_a_folder_that_is_exchanged_for_a_while() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    for (name, text) in [("in", "old old\n"), ("next", "new new\n")] {
+        fs::create_dir(folder.join(name)).unwrap();
+        fs::write(folder.join(name).join("text"), text).unwrap();
+    }
+    let rename = |from: &str, to: &str| fs::rename(folder.join(from), folder.join(to)).unwrap();
+    let (job, address) = waiting_job(folder, "wc in --reduce 1");
+    rename("in", "original");
+    rename("next", "in");
+    let worker = mapreduce(folder, &format!("worker --join {address}"));
+    job.wait().code(1).stderr("text: the file has changed");
+    drop(worker);
+    rename("in", "next");
+    rename("original", "in");
+    mapreduce(folder, "wc in --reduce 1 --workers 1 --dead-after 1s -o out").wait().code(0);
+    assert_eq!(output(folder, "out", 1), "old 2\n");
+}

@@ -78,7 +78,7 @@ fn mapreduce_refuses_a_job_of_a_later_format() {
     });
     waiting.interrupt();
     waiting.wait().code(1);
-    assert_eq!(fs::read_to_string(unfinished.join("format")).unwrap(), "1\n");
+    assert_eq!(fs::read_to_string(unfinished.join("format")).unwrap(), "2\n");
     fs::write(unfinished.join("format"), "7\n").unwrap();
     refuses(folder.path(), "out", &line);
 }

@@ -40,6 +40,14 @@ pub fn version(found: &std::fs::Metadata) -> u64 {
     fnv64(&bytes)
 }
 
+/// Returns the current version of the real file at `path`; `None` in a world, or if it cannot be examined.
+///
+/// Each reader compares this after it has opened an input. The coordinator's checks alone would miss that a folder or a
+/// link above the file was exchanged and then put back, which leaves no trace on the file itself.
+pub(crate) fn real_version(path: &str) -> Option<u64> {
+    if is_simulated() { None } else { std::fs::metadata(path).ok().map(|found| version(&found)) }
+}
+
 /// Returns the version of a file with this content on a simulated disk, which keeps no times.
 pub fn simulated_version(content: &[u8]) -> u64 {
     fnv64(content)

@@ -32,6 +32,7 @@ use crate::message::{
 use crate::slashes::with_slashes;
 use crate::spec::{Observation, Probe};
 
+pub(crate) use inputs::real_version;
 pub use inputs::{simulated_version, version};
 pub use receipts::incomplete_output;
 
@@ -134,6 +135,8 @@ type Received = Rc<Mutex<Option<Digest>>>;
 pub(crate) struct Store {
     job: JobId,
     config: Config,
+    /// The [`real_version`] of each input when the store started.
+    versions: Vec<Option<u64>>,
     /// Outputs that are certainly durable. An existing name does not prove that: an earlier fsync of its
     /// directory may have failed and dropped the change, and the next fsync would then succeed without
     /// writing it.
@@ -150,7 +153,8 @@ pub(crate) struct Store {
 impl Store {
     fn new(job: JobId, config: Config) -> Store {
         let (durable, received, receipts) = Default::default();
-        Store { job, config, durable, received, receipts, commits: Mutex::new(()) }
+        let versions = config.inputs.iter().map(|path| real_version(path)).collect();
+        Store { job, config, versions, durable, received, receipts, commits: Mutex::new(()) }
     }
 
     /// Rejects requests for another job. A worker may still work for an earlier job at the same address.
@@ -188,6 +192,9 @@ impl Store {
         let path = path.ok_or_else(|| format!("there is no input {}", request.input))?;
         let failed = |error: io::Error| format!("{path}: {error}");
         let file = File::open(path).await.map_err(failed)?;
+        if self.versions[request.input as usize].is_some_and(|first| real_version(path) != Some(first)) {
+            return Err(format!("{path}: the file has changed since the start of the job"));
+        }
         let mut bytes = vec![0; request.length.min(1 << 22) as usize];
         let count = file.read_at(&mut bytes, request.offset).await.map_err(failed)?;
         bytes.truncate(count);

@@ -10,6 +10,7 @@ use stormglass_sim::time::{Instant, sleep};
 
 use super::{TaskError, Worker};
 use crate::message::{Input, ReadInput, Split};
+use crate::store::real_version;
 
 /// Up to this length, a real file is read at once on the worker's thread. Passing each operation on it to the
 /// thread pool would cost more than mapping it.
@@ -26,16 +27,26 @@ pub(super) enum InputReader {
 
 impl InputReader {
     pub(super) async fn open(worker: &Worker, input: &Input, split: Split) -> InputReader {
-        let is_local = worker.config.near_store || input.copies.contains(&worker.address);
+        let has_copy = input.copies.contains(&worker.address);
+        let is_local = worker.config.near_store || has_copy;
+        // A copy has a version of its own. About any other file that differs, the store decides.
+        let is_original = || {
+            has_copy || input.version == 0 || real_version(&input.path).is_none_or(|now| now == input.version)
+        };
         sometimes!(is_local, "mapreduce: a map reads its input from its own disk");
         if is_local && input.length <= SMALL && !is_simulated() {
             let mut content = Vec::with_capacity(input.length as usize);
             let file = std::fs::File::open(&input.path);
-            if file.and_then(|file| file.take(input.length).read_to_end(&mut content)).is_ok() {
+            if file.and_then(|file| file.take(input.length).read_to_end(&mut content)).is_ok()
+                && is_original()
+            {
                 return InputReader::Loaded(content);
             }
         }
-        if is_local && let Ok(file) = File::open(&input.path).await {
+        if is_local
+            && let Ok(file) = File::open(&input.path).await
+            && is_original()
+        {
             return InputReader::Local(file);
         }
         InputReader::Store(split.input)
