@@ -311,10 +311,7 @@ pub(crate) async fn read(directory: &Path) -> Result<Option<Record>, LogError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         read => read.map_err(io_error("read", &path))?,
     };
-    let damaged = || io_error("read", &path)(io::Error::new(io::ErrorKind::InvalidData, "it is damaged"));
-    let (mut all, _) =
-        records::decode(&bytes).map_err(|source| LogError::Content { path: path.clone(), source })?;
-    all.pop().map(Some).ok_or_else(damaged)
+    records::decode_one(&bytes).map(Some).map_err(|source| LogError::Content { path, source })
 }
 
 pub(crate) async fn write(directory: &Path, record: Record) -> Result<(), LogError> {

@@ -106,6 +106,11 @@ pub fn decode<R: DeserializeOwned>(bytes: &[u8]) -> Result<(Vec<R>, u64), WalErr
     Ok((records, length as u64))
 }
 
+/// Returns the record of a file that is always written as a whole.
+pub(crate) fn decode_one<R: DeserializeOwned>(bytes: &[u8]) -> Result<R, WalError> {
+    decode(bytes)?.0.pop().ok_or(WalError::NoRecord)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

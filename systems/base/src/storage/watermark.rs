@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::fs::{self, File};
 
 use super::log::{LogError, io_error, replace_file};
-use super::records::{self, WalError};
+use super::records;
 
 /// The name does not begin with `log`, so that it is spared by whatever is done to `log*`.
 const FILE: &str = "stormglass-watermark";
@@ -61,7 +61,7 @@ impl Watermark {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             read => read.map_err(io_error("read", &path))?,
         };
-        let record = records::decode(&bytes).and_then(|(mut all, _)| all.pop().ok_or(WalError::NoRecord));
+        let record = records::decode_one(&bytes);
         let Record::Synced { segment, length } =
             record.map_err(|source| LogError::Content { path, source })?;
         Ok(Some(Position { segment: u64::from_le_bytes(segment), length: u64::from_le_bytes(length) }))
