@@ -5,16 +5,14 @@ use std::io;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
-use std::time::Duration;
 
 use clap::Args;
-use stormglass_base::admission::{Admission, Applicant, Witnesses};
+use stormglass_base::admission::{Applicant, Witnesses};
 use stormglass_base::rsm::ServerId;
 use stormglass_base::server_error::ServerError as Error;
 use stormglass_base::storage::log::LogError;
-use stormglass_harness::internal::{CommandError, CommandResult};
-use stormglass_sim::time::sleep;
-use stormglass_sim::{real, select, signal};
+use stormglass_harness::internal::{CommandError, CommandResult, interrupt};
+use stormglass_sim::{real, select};
 
 use crate::addresses::{address, addresses, peer};
 use crate::data_dir::{Owner, damaged, own};
@@ -164,35 +162,13 @@ where
     F: Future<Output = Result<(), Error>>,
 {
     let witnesses = Witnesses { founders: founders.into_iter().collect(), ..Witnesses::default() };
-    run_admitted(applicant, owner, applicant.found(&witnesses), server)
-}
-
-/// Does the same as [`run_in`], but with an empty directory it first awaits `admission`.
-pub fn run_admitted<F>(
-    applicant: Applicant<'_>,
-    owner: &Owner<'_>,
-    admission: impl Future<Output = Result<Admission, Error>>,
-    server: impl FnOnce(String, PathBuf) -> F,
-) -> CommandResult
-where
-    F: Future<Output = Result<(), Error>>,
-{
     log_output::print_warnings();
     run_in(applicant.directory, owner, applicant.address, async |address, directory| {
         let admission = match applicant.recall().await? {
             Some(known) => known,
-            None => admission.await?,
+            None => applicant.found(&witnesses).await?,
         };
-        let note_log = async {
-            while !applicant.note_log(&admission).await? {
-                sleep(Duration::from_millis(50)).await;
-            }
-            std::future::pending().await
-        };
-        select! {
-            ended = server(address, directory) => ended,
-            failed = note_log => failed,
-        }
+        applicant.run(&admission, server(address, directory)).await
     })
 }
 
@@ -218,14 +194,9 @@ pub fn run(
     }
 }
 
-/// Runs a task on this host. Returns its result, or `None` if Ctrl-C came first.
+/// Runs a task on this host. Returns its result, or `None` if Ctrl-C, SIGTERM or SIGHUP came first.
 pub fn until_ctrl_c<T>(task: impl Future<Output = T>) -> io::Result<Option<T>> {
-    real::block_on(async {
-        select! {
-            ended = task => Some(ended),
-            _ = signal::ctrl_c() => None,
-        }
-    })
+    real::block_on(interrupt::until(task))
 }
 
 /// Returns the error of a server that cannot serve at its address.

@@ -8,7 +8,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use stormglass_harness::internal::{CommandError, CommandResult, os, print_json, print_line, print_note};
+use stormglass_harness::internal::{
+    CommandError, CommandResult, interrupt, os, print_json, print_line, print_note,
+};
 use stormglass_kit::addresses::free_port;
 use stormglass_mapreduce::bugs::Bugs;
 use stormglass_mapreduce::coordinator::{self, CheckpointError, Error, MadeFor, Summary};
@@ -17,8 +19,8 @@ use stormglass_mapreduce::protocol::{Job, Policy};
 use stormglass_mapreduce::spec::Probe;
 use stormglass_mapreduce::store;
 use stormglass_sim::rand::random_u64;
+use stormglass_sim::real;
 use stormglass_sim::time::Instant;
-use stormglass_sim::{real, signal};
 
 use crate::local_workers::LocalWorkers;
 use crate::progress::{Bar, result};
@@ -137,12 +139,13 @@ impl Work {
             address,
             old_address,
         );
-        let ended = stormglass_sim::select! {
-            ended = coordinator::run(config) => Some(ended),
-            error = workers.keep_running(&alive, token) => Some(Err(Error::Stopped(format!("no worker can be started: {error}")))),
-            _ = signal::ctrl_c() => None,
-            _ = signal::terminate() => None,
+        let job = async {
+            stormglass_sim::select! {
+                ended = coordinator::run(config) => ended,
+                error = workers.keep_running(&alive, token) => Err(Error::Stopped(format!("no worker can be started: {error}"))),
+            }
         };
+        let ended = interrupt::until(job).await;
         bar.clear();
         workers.stop(matches!(ended, Some(Ok(_)))).await;
         ended

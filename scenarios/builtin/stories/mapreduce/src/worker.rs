@@ -8,12 +8,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use clap::Args;
-use stormglass_harness::internal::{CommandError, CommandResult, duration, os, print_note};
+use stormglass_harness::internal::{CommandError, CommandResult, duration, interrupt, os, print_note};
 use stormglass_kit::addresses::{address, free_port};
 use stormglass_mapreduce::message::{Gone, JobInfo};
 use stormglass_mapreduce::worker::{self, Error, OnJoin};
 use stormglass_sim::net::rpc;
-use stormglass_sim::{real, signal};
+use stormglass_sim::real;
 
 use crate::command::size;
 use crate::{token, word_apps};
@@ -137,11 +137,7 @@ impl Worker {
     /// Runs the worker. Returns `None` if a signal ended it first.
     async fn run_until_signal(&self, config: worker::Config) -> Option<Result<(), Error>> {
         let address = config.listen.clone();
-        let ended = stormglass_sim::select! {
-            ended = worker::run(config) => Some(ended),
-            _ = signal::ctrl_c() => None,
-            _ = signal::terminate() => None,
-        };
+        let ended = interrupt::until(worker::run(config)).await;
         if ended.is_none() {
             // Without this message the coordinator waits for a timeout.
             _ = rpc::call(&self.join, &Gone { address }, Duration::from_secs(1)).await;

@@ -9,9 +9,9 @@ use std::{fs, io};
 
 use clap::Args;
 use processes::Processes;
-use stormglass_harness::internal::{CommandError, Stopwatch, duration, os, print_line, span};
+use stormglass_harness::internal::{CommandError, Stopwatch, duration, interrupt, os, print_line, span};
+use stormglass_sim::real;
 use stormglass_sim::time::{sleep, timeout};
-use stormglass_sim::{real, signal};
 
 use super::CommandResult;
 use crate::{Deployment, JobCheck, Server, System};
@@ -94,7 +94,12 @@ impl Cluster {
         }
         let environment = std::mem::take(&mut deployment.environment);
         let processes = Processes { directory: directory.clone(), environment, servers: Vec::new() };
-        let code = real::block_on(self.run(deployment, processes))??;
+        let Some(code) = real::block_on(self.run(deployment, processes))?? else {
+            // The servers have been killed, and there is no result to keep.
+            drop(temporary);
+            interrupt::end_if_caught();
+            return Ok(3);
+        };
         if code != 0 {
             temporary.map(tempfile::TempDir::keep);
             print_line(&format!("data, logs and the history are in {}", directory.display()))?;
@@ -106,8 +111,13 @@ impl Cluster {
         self.kill_every.unwrap_or(Duration::from_secs(2))
     }
 
-    /// Starts the servers, runs the load while they are killed in turn, and checks the history.
-    async fn run(&self, deployment: Deployment, mut processes: Processes) -> CommandResult {
+    /// Starts the servers, and runs the job or the load. Returns `None` after a signal, unless that only ended the load.
+    async fn run(
+        &self,
+        deployment: Deployment,
+        mut processes: Processes,
+    ) -> Result<Option<u8>, CommandError> {
+        interrupt::listen();
         let Deployment { servers, setup, changes, load, model, job_check, is_job_repeatable, .. } =
             deployment;
         let count = servers.len();
@@ -117,20 +127,38 @@ impl Cluster {
             processes.start(server)?;
         }
         if let Some(check) = job_check {
-            return self.run_job(processes, check, is_job_repeatable).await;
+            return interrupt::until(self.run_job(processes, check, is_job_repeatable)).await.transpose();
         }
         for line in &setup {
-            processes.until_done(line).await?;
+            if interrupt::until(processes.until_done(line)).await.transpose()?.is_none() {
+                return Ok(None);
+            }
         }
+        self.run_load(processes, &load, &changes, model).await.map(Some)
+    }
+
+    /// Runs the load while the servers are killed in turn, and checks the history.
+    async fn run_load(
+        &self,
+        mut processes: Processes,
+        load: &str,
+        changes: &[String],
+        model: &str,
+    ) -> CommandResult {
         let (clients, time) = (self.clients.unwrap_or(4), self.time.unwrap_or(Duration::from_secs(10)));
         print_line(&format!("{clients} clients for {}", span(time)))?;
         let time = time.as_millis();
         let line = format!("{load} --clients {clients} --time {time}ms --history {HISTORY}");
         let mut load = processes.spawn("load", &line)?;
-        let loaded = stormglass_sim::select! {
-            loaded = load.wait() => loaded,
-            error = self.disturb(&mut processes, &changes) => Err(error),
-            _ = signal::ctrl_c() => {
+        let disturbed = async {
+            stormglass_sim::select! {
+                loaded = load.wait() => loaded,
+                error = self.disturb(&mut processes, changes) => Err(error),
+            }
+        };
+        let loaded = match interrupt::until(disturbed).await {
+            Some(loaded) => loaded,
+            None => {
                 load.interrupt();
                 load.wait().await
             }

@@ -35,7 +35,7 @@ impl Process {
         }
     }
 
-    /// Sends SIGINT, as Ctrl-C does. A load then ends and writes its history.
+    /// Asks the process to end. A load then ends and writes its history.
     pub(super) fn interrupt(&self) {
         self.signal(Signal::Interrupt);
     }
