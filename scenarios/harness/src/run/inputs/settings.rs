@@ -35,9 +35,8 @@ impl<'a> SettingLine<'a> {
         let value = line[end..].trim_start_matches(|c| is_separator(c) || c == ':');
         let name = line[..end].trim_end_matches([':', '"', '\'']);
         let name = name.rsplit([':', '/', '<', '"', '\'']).next()?;
-        // Base64 ends with its padding.
-        let has_name =
-            !(value.is_empty() && line.ends_with('=') || line.starts_with(QUOTES) && name.is_empty());
+        let is_padded = value.len() <= 1 && ends_with_padding(line);
+        let has_name = !(is_padded || line.starts_with(QUOTES) && name.is_empty());
         has_name.then(|| Self { name, separator: line[end..line.len() - value.len()].trim(), value })
     }
 
@@ -47,6 +46,11 @@ impl<'a> SettingLine<'a> {
         is_password_name(self.name)
             && (self.value.starts_with(QUOTES) || is_of_shell && !self.value.contains(['$', '(', '[']))
     }
+}
+
+/// Returns whether a line may be the last of a value in Base64, perhaps with its closing quote.
+fn ends_with_padding(line: &str) -> bool {
+    line.strip_suffix(QUOTES).unwrap_or(line).ends_with('=')
 }
 
 /// Returns the lines of a text that are neither comments nor headings, without the keywords that declare a variable.
@@ -108,7 +112,7 @@ pub(super) fn visit_values(path: &Path, text: &str, found: &mut dyn FnMut(&str, 
     }
     let is_named = file_name.starts_with(".env")
         || SETTINGS.split(' ').any(|known| file_name.rsplit('.').next() == Some(known));
-    let assigns = |line| SettingLine::parse(line).map_or(line.ends_with('='), |it| it.separator == "=");
+    let assigns = |line| SettingLine::parse(line).map_or(ends_with_padding(line), |it| it.separator == "=");
     let is_settings = is_small && (is_named || lines(text).all(assigns));
     let is_plain = is_small && is_plain_secret(path, text);
     let mut name = &*stem;
