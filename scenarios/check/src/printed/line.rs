@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 pub use stormglass_harness::internal::history::line::{Fields, is_empty};
-use stormglass_harness::internal::history::line::{is_read, name_of};
+use stormglass_harness::internal::history::line::{LONG_NUMBER, is_read, name_of, read_fields, to_edn};
 use stormglass_harness::internal::printable;
 
 /// What a line says about an operation.
@@ -28,8 +28,7 @@ pub struct Line {
 impl Line {
     /// Parses a line. It has the `usual` role unless its fields show another.
     pub fn parse(node: &str, line: &[u8], usual: Role) -> Result<Line, String> {
-        let mut fields: Fields =
-            serde_json::from_slice(line).map_err(|error| format!("expected JSON: {error}"))?;
+        let mut fields = read_fields(line).map_err(|error| format!("expected JSON: {error}"))?;
         // The names of Jepsen.
         for (other, own) in [("process", "client"), ("f", "op")] {
             if !fields.contains_key(own)
@@ -41,7 +40,9 @@ impl Line {
         let client = match fields.remove("client") {
             None | Some(Value::Null) => node.to_owned(),
             Some(Value::String(name)) if name == node => name,
-            Some(Value::String(name)) => format!("{node}/{}", printable(&name)),
+            Some(Value::String(name)) => {
+                format!("{node}/{}", printable(name.trim_start_matches(LONG_NUMBER)))
+            }
             Some(other) => format!("{node}/{other}"),
         };
         if fields.contains_key("txn") {
@@ -172,8 +173,9 @@ pub fn with_answer(mut fields: Fields, answer: Fields) -> Result<Fields, String>
             |other: &&Value| !other.is_null() && **other != value && !(is_transaction && value.is_array());
         if let Some(other) = fields.get(&name).filter(differs) {
             return Err(format!(
-                "the answer is not of the client's latest call, whose {name:?} is {other}: give each thread a \
-                     \"client\" of its own"
+                "the answer is not of the client's latest call, whose {name:?} is {}: give each thread a \
+                     \"client\" of its own",
+                to_edn(other).to_json()
             ));
         }
         fields.insert(name, value);

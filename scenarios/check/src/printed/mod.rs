@@ -6,7 +6,7 @@
 mod line;
 
 use stormglass_checker::workloads::Operation;
-use stormglass_harness::internal::history::line::{answered, call, name_of, without_answer};
+use stormglass_harness::internal::history::line::{LONG_NUMBER, answered, call, name_of, without_answer};
 use stormglass_harness::internal::history::{CheckRules, Producer};
 
 use crate::CheckSpec;
@@ -60,5 +60,9 @@ fn describe(fields: &Fields) -> String {
         ["key", "from", "to", "value", "amount", "txn"].iter().filter_map(|name| fields.get(*name));
     let answers = ["output", "ok", "result"].iter().filter_map(|name| fields.get(*name));
     let parts = arguments.map(|value| format!(" {value}")).chain(answers.map(|value| format!(" = {value}")));
-    (name_of(fields) + &parts.collect::<String>()).chars().filter(|c| *c != '"').take(300).collect()
+    (name_of(fields) + &parts.collect::<String>())
+        .chars()
+        .filter(|c| !['"', LONG_NUMBER].contains(c))
+        .take(300)
+        .collect()
 }

@@ -3,6 +3,8 @@
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value, json};
+use stormglass_checker::format::edn::Value as Edn;
+use stormglass_harness::internal::history::line::{read_fields, to_edn};
 use stormglass_harness::internal::printable;
 use stormglass_sim::net::rpc;
 
@@ -66,34 +68,11 @@ impl Message {
         self.src.starts_with('c') || self.dest.starts_with('c')
     }
 
-    /// Returns the body with integers of more than 18 digits as strings, which keeps all their digits.
-    pub(super) fn exact_body(&self) -> Value {
-        let (mut text, mut rest) = (String::new(), self.line.as_str());
-        while let Some(first) = rest.chars().next() {
-            let length = match first {
-                '"' => string_length(rest),
-                '-' | '0'..='9' => rest.find(|c: char| !"0123456789+-.eE".contains(c)).unwrap_or(rest.len()),
-                _ => first.len_utf8(),
-            };
-            let token;
-            (token, rest) = rest.split_at(length);
-            let is_long = first != '"' && token.len() > 18 && !token.contains(['.', 'e', 'E']);
-            text.extend(if is_long { ["\"", token, "N\""] } else { ["", token, ""] });
-        }
-        serde_json::from_str::<Value>(&text)
-            .map_or_else(|_| self.body.clone(), |mut whole| whole["body"].take())
+    /// Returns a field of the body, with all digits of its numbers.
+    pub(super) fn exact_field(&self, name: &str) -> Edn {
+        let exact = read_fields(self.line.as_bytes()).ok().and_then(|mut whole| whole.remove("body"));
+        to_edn(&exact.as_ref().unwrap_or(&self.body)[name])
     }
-}
-
-/// Returns the length of the JSON string with which a text begins, with its quotes.
-fn string_length(text: &str) -> usize {
-    let mut is_escaped = true;
-    let is_end = |byte: u8| {
-        let is_end = byte == b'"' && !is_escaped;
-        is_escaped = byte == b'\\' && !is_escaped;
-        is_end
-    };
-    text.bytes().position(is_end).map_or(text.len(), |at| at + 1)
 }
 
 /// Returns a node's output for an error message: shortened, and without control characters.
@@ -159,6 +138,6 @@ mod tests {
         );
         let message = Message::parse(line.as_bytes()).unwrap().numbered(7);
         assert!(message.line.starts_with(r#"{"id":7,"src""#) && message.line.ends_with("211455,1]}}"));
-        assert_eq!(message.exact_body()["id"], json!(["340282366920938463463374607431768211455N", 1]));
+        assert_eq!(message.exact_field("id").to_json(), "[340282366920938463463374607431768211455,1]");
     }
 }

@@ -6,10 +6,11 @@
 
 use serde_json::{Map, Value, json};
 use stormglass_checker::ClientNames;
-use stormglass_checker::format::edn::{Dialect, Reader, Value as Edn};
+use stormglass_checker::format::edn::Value as Edn;
 use stormglass_checker::workloads::{Details, Operation, Outcome};
 
 use super::CheckRules;
+pub use super::long_numbers::{LONG_NUMBER, read_fields, to_edn};
 use super::recorder::name_in_file;
 
 pub type Fields = Map<String, Value>;
@@ -21,20 +22,20 @@ pub fn call(fields: &Fields) -> Operation {
 
 /// Returns the answered operation that these fields describe, without its client and its times.
 pub fn answered(fields: &Fields) -> Operation {
-    operation(fields, Some(Edn::from(&answer_of(fields))))
+    operation(fields, Some(to_edn(&answer_of(fields))))
 }
 
 /// Converts the fields to an operation. Without an `answer`, its outcome is unknown.
 fn operation(fields: &Fields, answer: Option<Edn>) -> Operation {
     let name = name_of(fields);
-    let field = |name| fields.get(name).map_or(Edn::Nil, Edn::from);
+    let field = |name| fields.get(name).map_or(Edn::Nil, to_edn);
     let value = match &*name {
         "cas" if fields.contains_key("from") => Edn::List(vec![field("from"), field("value")]),
         "scan" => Edn::List(vec![field("from"), field("to")]),
         _ if fields.contains_key("txn") => field("txn"),
         // A transfer has several arguments, so its value is the whole request.
         _ if fields.contains_key("amount") && field("value") == Edn::Nil => {
-            Edn::from(&Value::Object(without_answer(fields)))
+            to_edn(&Value::Object(without_answer(fields)))
         }
         _ => field("value"),
     };
@@ -46,7 +47,7 @@ fn operation(fields: &Fields, answer: Option<Edn>) -> Operation {
     for (name, value) in fields {
         let is_stored_elsewhere = name == "final" || name == "output" && list_output(&operation).is_some();
         if !is_stored_elsewhere {
-            details.fields.push(pair(name, value.into()));
+            details.fields.push(pair(name, to_edn(value)));
         }
     }
     operation.details = Some(details);
@@ -94,7 +95,7 @@ pub struct ParsedOp {
 
 /// Reads a line that has the JSON of an [`object()`].
 pub fn parse(line: &str) -> Result<ParsedOp, String> {
-    let mut fields: Fields = serde_json::from_str(line).map_err(|error| error.to_string())?;
+    let mut fields = read_fields(line.as_bytes()).map_err(|error| error.to_string())?;
     let [client, called, returned, kind] =
         ["client", "call", "return", "type"].map(|name| fields.remove(name).unwrap_or_default());
     if fields.contains_key("txn") {
@@ -110,7 +111,6 @@ pub fn parse(line: &str) -> Result<ParsedOp, String> {
     if let Outcome::Ok { at, .. } = &mut operation.outcome {
         *at = time(&returned)?;
     }
-    restore_long_numbers(&mut operation, line);
     // The number may be a part of the operation, as the owner of a lock is, and several numbers may have one name.
     let number = client.as_u64();
     operation
@@ -118,24 +118,7 @@ pub fn parse(line: &str) -> Result<ParsedOp, String> {
         .get_or_insert_default()
         .fields
         .extend(number.map(|_| pair("client", Edn::from(&client))));
-    Ok(ParsedOp { client: Edn::from(&client).text().ok_or("\"client\" is missing")?, number, operation })
-}
-
-/// Gives the model the exact numbers of a line. `serde_json` rounds those beyond 64 bits, so that two could seem equal.
-fn restore_long_numbers(operation: &mut Operation, line: &str) {
-    if line.split(|c: char| !c.is_ascii_digit()).all(|digits| digits.len() <= f64::DIGITS as usize) {
-        return;
-    }
-    let Some(Ok((_, exact))) = Reader::new("", line.as_bytes(), Dialect::Json).next() else { return };
-    let restore = |name: &str, value: &mut Edn| exact.get(name).inspect(|exact| value.clone_from(exact));
-    for (name, value) in operation.details.iter_mut().flat_map(|details| &mut details.fields) {
-        restore(name.name().unwrap_or_default(), value);
-    }
-    if list_output(operation).is_some()
-        && let Outcome::Ok { answer, .. } = &mut operation.outcome
-    {
-        restore("output", answer);
-    }
+    Ok(ParsedOp { client: to_edn(&client).text().ok_or("\"client\" is missing")?, number, operation })
 }
 
 /// Returns an operation as the object that `stormglass check` reads. Only a transaction has a field for its failure.

@@ -17,6 +17,7 @@ mod fate;
 pub(crate) mod index;
 mod level;
 pub mod line;
+mod long_numbers;
 mod patterns;
 pub(crate) mod read_back;
 mod recorder;

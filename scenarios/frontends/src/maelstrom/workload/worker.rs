@@ -178,7 +178,7 @@ impl Worker {
             Op::Echo(text) => ask(json!({"type": "echo", "echo": text}), Field::any("echo")).await,
             Op::Generate => {
                 let reply = self.call(json!({"type": "generate"}), Some(Field::any("id"))).await?;
-                Ok(Some(Value::from(&reply.exact_body()["id"])))
+                Ok(Some(reply.exact_field("id")))
             }
             Op::Broadcast(message) => tell(json!({"type": "broadcast", "message": message})).await,
             Op::AddElement(element) => tell(json!({"type": "add", "element": element})).await,
