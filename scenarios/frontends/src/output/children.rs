@@ -33,19 +33,51 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
     };
     program.on_line(keep).on_child_end(move |child| {
         let mut own = SymptomReader::default();
-        if child.has_printed_last {
-            unused.take().iter().for_each(|line| own.read(line.stream, &line.text));
+        let shared = if child.has_printed_last { unused.take() } else { VecDeque::new() };
+        let mut tests = Vec::new();
+        match &child.piped_output {
+            // Another process prints these lines, perhaps later, or not at all.
+            Some([output, errors]) => {
+                read_all(&mut own, Stream::Stderr, errors);
+                // The output is often data, which may quote the errors of others, so only a report of tests counts.
+                let mut runner = SymptomReader::default();
+                read_all(&mut runner, Stream::Stdout, output);
+                tests = runner.finish(child.exit).tests;
+            }
+            None => shared.iter().for_each(|line| own.read(line.stream, &line.text)),
         }
-        let Symptoms { mut origin, is_defect, is_bug, .. } = own.finish(child.exit);
+        let Symptoms { mut origin, is_defect, is_bug, tests: own_tests, .. } = own.finish(child.exit);
+        tests.extend(own_tests);
         if let Exit::Signal(_) = child.exit {
             origin.frames = reader.borrow().stack(child.exit).frames;
         }
         let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
-        let is_expected = origin.message.as_ref().is_some_and(|error| log.expects(error));
+        let message = origin.message.as_deref();
+        // Rust panics if it prints to a reader that has had enough, such as `head`.
+        let has_lost_reader = message.is_some_and(|error| error.starts_with("failed printing to"));
+        let has_expected_tests = !tests.is_empty() && tests.iter().all(|test| log.expects(test));
+        let is_expected = message.is_some_and(|error| log.expects(error))
+            || child.piped_output.is_some() && (has_lost_reader || has_expected_tests);
         let [is_defect, is_bug] = [is_defect, is_bug].map(|it| it && !is_expected);
         let parent = child.parent.as_deref().and_then(|path| path.rsplit('/').next());
         let is_of_shell =
             parent.is_some_and(|name| super::text::is_listed(name, "ash bash busybox dash sh zsh"));
-        log.child_ended(ChildExit { name, exit: child.exit, origin, is_defect, is_bug, is_of_shell });
+        log.child_ended(ChildExit {
+            name,
+            exit: child.exit,
+            origin,
+            is_defect,
+            is_bug,
+            is_of_shell,
+            is_stage: child.is_stage,
+            has_failed_tests: !tests.is_empty(),
+            pid: child.pid,
+            parent_pid: child.parent_pid,
+        });
     })
+}
+
+fn read_all(reader: &mut SymptomReader, stream: Stream, text: &[u8]) {
+    let lines = text.split_inclusive(|byte| *byte == b'\n');
+    lines.for_each(|line| reader.read(stream, line.strip_suffix(b"\n").unwrap_or(line)));
 }

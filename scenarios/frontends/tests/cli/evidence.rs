@@ -9,6 +9,8 @@ pub(crate) const TESTS: &[Test] = &[
         "evidence::a_crash_below_a_supervisor_fails_and_other_ends_are_listed",
         a_crash_below_a_supervisor_fails_and_other_ends_are_listed,
     ),
+    ("evidence::a_pipe_hides_no_failed_assertion", a_pipe_hides_no_failed_assertion),
+    ("evidence::long_numbers_are_not_rounded", long_numbers_are_not_rounded),
     ("evidence::a_tolerated_end_has_its_message", a_tolerated_end_has_its_message),
     (
         "evidence::a_partition_reaches_exempt_peers_and_counts_only_if_it_blocks",
@@ -65,6 +67,48 @@ fn a_crash_below_a_supervisor_fails_and_other_ends_are_listed() {
     run(test, on_purpose).unwrap().code(0).stdout("sh` of c ended with signal 11");
     let wrapped = run(NODE, "sh -c 'kill -SEGV $$'; exit $?").unwrap().code(1).stdout("exit code 139");
     assert!(!wrapped.out.contains("also:"), "{}", wrapped.out);
+}
+
+fn a_pipe_hides_no_failed_assertion() {
+    const TEST: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
+    let audit = "/usr/bin/python3 -S -c 'assert 0, \"no balance\"'";
+    let script = |line: &str| line.replace("AUDIT", audit);
+    if !has_python() {
+        return;
+    }
+    for hidden in
+        ["AUDIT | tee log", "AUDIT 2>&1 | tail -n 0", "timeout 9 AUDIT 2>&1 | cat", "(AUDIT || exit 2) | cat"]
+    {
+        let Some(ran) = run(TEST, &script(hidden)) else { return };
+        ran.code(1).stdout("AssertionError: no balance");
+    }
+    let piped = script("AUDIT 2>&1 | tee log");
+    run(NODE, &format!("echo up; {piped}; sleep 999")).unwrap().code(1).stdout("no balance");
+    run(&format!("{TEST}expected-errors = ['no balance']"), &piped).unwrap().code(0);
+    // These scripts get the exit code, or have discarded the error on purpose.
+    for handled in
+        ["AUDIT || true", "out=$(AUDIT 2>&1) || true", "{ AUDIT || true; } | cat", "AUDIT 2>/dev/null | cat"]
+    {
+        run(TEST, &script(handled)).unwrap().code(0);
+    }
+}
+
+fn long_numbers_are_not_rounded() {
+    let toml = "[[node]]\nname = 'db'\nrun = 'sleep 999'\n[[client]]\nname = 'c'\nrun = 'sh c.sh'\n[check]\n";
+    let call = |call: String, answer: String| format!("echo '{{{call}}}'; sleep 1; echo '{{{answer}}}'\n");
+    for stem in ["34028236692093846346337460743176821100", "-922337203685477580800", "0.1000000000000000000"]
+    {
+        for (last, is_same) in [(1, true), (2, false)] {
+            let write = call(format!(r#""op":"write","key":0,"value":{stem}1"#), r#""return":true"#.into());
+            let read = call(r#""op":"read","key":0"#.into(), format!(r#""output":{stem}{last}"#));
+            let Some(ran) = run(&format!("{toml}model = 'register'"), &(write + &read)) else { return };
+            ran.code((!is_same).into());
+            let id = |last| call(r#""op":"generate""#.into(), format!(r#""output":{stem}{last}"#));
+            run(&format!("{toml}workload = 'unique-ids'"), &(id(1) + &id(last)))
+                .unwrap()
+                .code(is_same.into());
+        }
+    }
 }
 
 fn a_tolerated_end_has_its_message() {

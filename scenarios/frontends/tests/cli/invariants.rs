@@ -1,8 +1,12 @@
 //! Tests the `[[invariant]]` tables, which check rules against the nodes' log lines.
 
+use std::fs;
+use std::process::Command;
+
 use crate::Test;
+use crate::dependencies::is_installed;
 use crate::executables::{run, story};
-use crate::shell::call;
+use crate::shell::{call, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("invariants::each_rule_holds_and_fails", each_rule_holds_and_fails),
@@ -11,6 +15,7 @@ pub(crate) const TESTS: &[Test] = &[
         a_line_can_count_only_once_its_node_has_sent,
     ),
     ("invariants::one_that_matches_nothing_is_no_pass", one_that_matches_nothing_is_no_pass),
+    ("invariants::no_buffer_hides_a_line", no_buffer_hides_a_line),
     ("invariants::mistakes_name_their_line", mistakes_name_their_line),
     ("invariants::lines_conflict_if_their_nodes_send_later", lines_conflict_if_their_nodes_send_later),
 ];
@@ -24,6 +29,42 @@ fn with(invariant: &str) -> String {
 }
 
 const TERM: &str = "line = 'term (?<term>\\S+)'\n";
+
+fn no_buffer_hides_a_line() {
+    const C: &str = "#include <stdio.h>\n#include <unistd.h>\n\
+        int main(int count, char **words) { printf(\"%s\\n\", words[1]); pause(); }";
+    const CPP: &str = "#include <iostream>\n#include <unistd.h>\n\
+        int main(int, char **words) { std::ios::sync_with_stdio(false); std::cout << words[1] << '\\n'; pause(); }";
+    let toml = "[[node]]\nname = 'db'\nrun = 'sh c.sh'\n[[invariant]]\nline = 'CORRUPT'\nnever = true";
+    let Some(folder) =
+        story(toml, "").filter(|_| is_installed("/usr/bin/perl") && is_installed("/usr/bin/c++"))
+    else {
+        return;
+    };
+    let folder = folder.path();
+    for (compiler, file, source) in [("cc", "a.c", C), ("c++", "a.cpp", CPP)] {
+        fs::write(folder.join(file), source).unwrap();
+        finish(Command::new(compiler).args([file, "-o", compiler]).current_dir(folder)).code(0);
+    }
+    let run = |script: &str| {
+        fs::write(folder.join("c.sh"), format!("echo up >&2; {script}")).unwrap();
+        call(folder, "run s.toml --seed 1")
+    };
+    for script in [
+        "./cc WORD | tee log",
+        "./cc WORD | sed s/x/y/ | cat",
+        "./c++ WORD",
+        "perl -E 'say -t STDOUT ? die : q(WORD); sleep 999' | cat",
+        // This stands for Ruby, which asks once in order to choose its buffering.
+        "cp /bin/sh ruby3.1; ./ruby3.1 -c '[ -t 1 ] && [ ! -t 1 ] && echo WORD; sleep 999'",
+    ] {
+        run(&script.replace("WORD", "CORRUPT")).code(1).stdout("CORRUPT");
+        run(&script.replace("WORD", "fine")).code(0);
+    }
+    run("perl -e '$| = 0; print qq(fine\\n) for 1..2000; print qq(CORRUPT\\n); sleep 999'")
+        .code(3)
+        .stdout("db keeps its output in a buffer");
+}
 
 fn each_rule_holds_and_fails() {
     for (rule, right, wrong, witness) in [

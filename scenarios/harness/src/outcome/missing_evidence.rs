@@ -71,6 +71,8 @@ pub enum MissingEvidence {
     InvariantUnmatched { name: String },
     /// No node printed anything, so an invariant that forbids lines had nothing to read.
     NoOutput { name: String },
+    /// A node kept output in a buffer of its own, where no invariant could read it.
+    BufferedOutput { name: String },
     /// A client's `stdin-from` was empty, so the client had nothing to audit.
     EmptyInput { name: String, source: String },
     /// The run ended before its last checks.
@@ -177,6 +179,7 @@ impl MissingEvidence {
             | Self::RoleVacant { .. }
             | Self::InvariantUnmatched { .. }
             | Self::NoOutput { .. }
+            | Self::BufferedOutput { .. }
             | Self::EmptyInput { .. }
             | Self::IdleServer { .. }
             | Self::UnexaminedErrors

@@ -207,6 +207,13 @@ impl MissingEvidence {
                 &format!("no node printed anything for the invariant {name:?} to read"),
                 "let the nodes log to stderr or flush their stdout; if they are meant to be silent, mark it as `rare`",
             ),
+            Self::BufferedOutput { name } => text(
+                "the invariants read every line",
+                &format!(
+                    "{name} keeps its output in a buffer, so the invariants have not seen its last lines"
+                ),
+                "let it flush its stdout after each line, or log to stderr",
+            ),
             Self::EmptyInput { name, source } => text(
                 "an audit gets input",
                 &format!("{name} had nothing to check, because {source} printed nothing"),

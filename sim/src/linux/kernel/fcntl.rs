@@ -87,6 +87,7 @@ impl Caller<'_> {
             (libc::FIONREAD | libc::TIOCOUTQ | 0x8900..=0x8bff, Kind::Socket(socket)) => {
                 socket.control(self, number.cast_signed(), argument)
             }
+            (libc::TCGETS | libc::TCGETS2, _) if self.process.family.output.feigns_terminal(fd) => Ok(0),
             (libc::FIONREAD, Kind::Pipe(pipe)) => put(pipe.unread()),
             (libc::FIONREAD, Kind::Inotify(inotify)) => put(inotify.unread()),
             // Negative beyond the end.

@@ -135,7 +135,12 @@ impl Caller<'_> {
     pub(super) async fn write(&self, fd: Fd, buffers: &[Buffer], how: Transfer) -> Result {
         let file = self.file(fd)?;
         check_buffers(&file, buffers)?;
-        let count = self.write_to(&file, &self.memory.gather(buffers)?, how).await? as u64;
+        let bytes = self.memory.gather(buffers)?;
+        let count = self.write_to(&file, &bytes, how).await?;
+        if !self.process.is_linked() {
+            self.process.family.output.note_write(fd, &file, &bytes[..count]);
+        }
+        let count = count as u64;
         let stored = file.inode().map_or(0, |_| count);
         self.process.io.update(|it| IoCounts {
             written: it.written + count,

@@ -80,6 +80,10 @@ impl Channel {
         file
     }
 
+    pub(super) fn has_reader(&self) -> bool {
+        self.readers.get() > 0
+    }
+
     /// Reports input to the ends that read, and room to those that write. The threads of all ends are woken.
     fn notify(&self, events: u32) {
         for end in self.ends.borrow().iter().filter_map(Weak::upgrade) {

@@ -73,11 +73,10 @@ impl Machine {
     /// Reports a failed process to the job in whose session it ran, or else to the node's program,
     /// which has the streams `main`.
     pub(super) fn report_child(&self, main: &Streams, process: &Rc<Process>, exit: Exit) {
-        let parent = self.kernel.parent_name(process);
         match self.job_of(process) {
             Some(job) if Rc::ptr_eq(&job.process, process) => {}
-            Some(job) => job.streams.report_child(process, parent, exit),
-            None => main.report_child(process, parent, exit),
+            Some(job) => job.streams.report_child(&self.kernel, process, exit),
+            None => main.report_child(&self.kernel, process, exit),
         }
     }
 

@@ -176,6 +176,7 @@ impl Thread {
         let program = kernel::Started { given: path, file: &plan.program.file, arguments, environment };
         self.kernel = self.machine.kernel.begin_program(&self.process, &self.kernel, space.number, &program);
         self.process.family.memory.replace(Some(Rc::<Space>::downgrade(&space)));
+        space.flushes_lines.set(self.process.family.output.flushes_lines.get());
         self.space = space;
         let (caller, space) = (self.caller(&*self.space), &self.space);
         let loaded = plan.load(&caller, space).and_then(|loaded| {

@@ -1,4 +1,4 @@
-//! Makes the instructions whose results depend on the host fault, when their file is mapped.
+//! Changes the code of a file when it is mapped.
 #![expect(unsafe_code, reason = "borrows a descriptor")]
 #![expect(
     clippy::disallowed_types,
@@ -15,8 +15,9 @@ use std::sync::Mutex;
 
 use super::arch::{self, Patch};
 use super::tracee::Tracee;
-use crate::linux::elf::code_ranges;
+use crate::linux::elf::{code_ranges, function_offset};
 use crate::linux::kernel::Result;
+use crate::linux::quirks::buffering::UNSYNC_SYMBOL;
 
 /// The bytes on each side of a match that may be decoded to tell code from data.
 pub(super) const WINDOW: usize = 512;
@@ -30,22 +31,46 @@ pub(super) struct Site {
     pub(super) patch: Patch,
 }
 
+/// The reason for a change.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    /// The instructions whose results depend on the host must fault.
+    HostInstructions,
+    /// A program in C++ must not keep its lines in a buffer.
+    FlushedLines,
+}
+
 /// Patches a private mapping of code, which begins at `offset` in a real file.
-pub(super) fn apply(tracee: &Tracee, fd: c_int, offset: u64, mapping: &Range<u64>) -> Result<()> {
+pub(super) fn apply(
+    tracee: &Tracee,
+    purpose: Purpose,
+    fd: c_int,
+    offset: u64,
+    mapping: &Range<u64>,
+) -> Result<()> {
     let offsets = offset..offset + (mapping.end - mapping.start);
-    let mut sites = sites_of(fd).into_iter().filter(|site| offsets.contains(&site.offset));
+    let mut sites = sites_of(fd, purpose).into_iter().filter(|site| offsets.contains(&site.offset));
     sites.try_for_each(|site| tracee.patch(mapping.start + site.offset - offset, site.patch).map(drop))
 }
 
-fn sites_of(fd: c_int) -> Vec<Site> {
-    static KNOWN: Mutex<BTreeMap<[u64; 5], Vec<Site>>> = Mutex::new(BTreeMap::new());
+fn sites_of(fd: c_int, purpose: Purpose) -> Vec<Site> {
+    static KNOWN: Mutex<BTreeMap<[u64; 6], Vec<Site>>> = Mutex::new(BTreeMap::new());
     // SAFETY: the kernel keeps a file open while it is being mapped.
     let file = unsafe { BorrowedFd::borrow_raw(fd) }.try_clone_to_owned().map(File::from);
     let Ok((status, file)) = file.and_then(|file| Ok((file.metadata()?, file))) else { return Vec::new() };
-    let version =
-        [status.dev(), status.ino(), status.len(), status.ctime() as u64, status.ctime_nsec() as u64];
+    let version = [
+        status.dev(),
+        status.ino(),
+        status.len(),
+        status.ctime() as u64,
+        status.ctime_nsec() as u64,
+        purpose as u64,
+    ];
     KNOWN.try_lock().ok().and_then(|known| known.get(&version).cloned()).unwrap_or_else(|| {
-        let sites = search(&file);
+        let sites = match purpose {
+            Purpose::HostInstructions => search(&file),
+            Purpose::FlushedLines => returning_true(&file, UNSYNC_SYMBOL),
+        };
         // A file without a name stands for one on a node's disk, which may change within a tick of the real clock.
         if status.nlink() > 0
             && let Ok(mut known) = KNOWN.try_lock()
@@ -54,6 +79,13 @@ fn sites_of(fd: c_int) -> Vec<Site> {
         }
         sites
     })
+}
+
+/// Returns the patches with which a function only returns `true`, if the file defines it.
+fn returning_true(file: &File, symbol: &[u8]) -> Vec<Site> {
+    let Some(start) = function_offset(file, symbol) else { return Vec::new() };
+    let offsets = (start..).step_by(size_of::<Patch>());
+    arch::RETURN_TRUE.iter().zip(offsets).map(|(patch, offset)| Site { offset, patch: *patch }).collect()
 }
 
 pub(super) fn search(file: &File) -> Vec<Site> {

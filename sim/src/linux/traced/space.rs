@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use super::layout::{self, Layout};
 use super::meter::Meter;
+use super::patches::Purpose;
 use super::preemption::Code;
 use super::spin::RIVAL_STEPS;
 use super::tracee::Tracee;
@@ -34,6 +35,8 @@ pub(super) struct Space {
     pub(super) code: RefCell<Code>,
     pub(super) meter: Meter,
     pub(super) naps: Naps,
+    /// Whether the code that is mapped here is changed so that it writes each line at once.
+    pub(super) flushes_lines: Cell<bool>,
     /// What is left of [`RIVAL_STEPS`].
     pub(super) rival_steps: Cell<usize>,
     /// The values of [`LIMITS`] that the real process has.
@@ -71,6 +74,7 @@ impl Space {
             anonymous,
             meter: Meter::default(),
             naps: Naps::default(),
+            flushes_lines: Cell::default(),
             rival_steps: Cell::new(RIVAL_STEPS),
             limits: Cell::new([u64::MAX; 2]),
         }
@@ -83,6 +87,7 @@ impl Space {
             auxiliary: self.auxiliary.clone(),
             code: self.code.clone(),
             limits: self.limits.clone(),
+            flushes_lines: self.flushes_lines.clone(),
             ..copy
         })
     }
@@ -161,7 +166,11 @@ impl Space {
         } else {
             if access as c_int & libc::PROT_EXEC != 0 && !has(libc::MAP_SHARED) {
                 self.tracee.map_code(range.clone(), arguments)?;
-                patches::apply(&self.tracee, file as c_int, offset, &range)?;
+                let apply = |purpose| patches::apply(&self.tracee, purpose, file as c_int, offset, &range);
+                apply(Purpose::HostInstructions)?;
+                if self.flushes_lines.get() {
+                    apply(Purpose::FlushedLines)?;
+                }
             } else {
                 self.tracee.map_file(arguments)?;
             }

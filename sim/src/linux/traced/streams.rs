@@ -7,7 +7,7 @@ use std::task::Waker;
 
 use crate::engine::with_world;
 use crate::guard::output::Standard;
-use crate::linux::kernel::{OuterEnd, Process};
+use crate::linux::kernel::{Kernel, OuterEnd, Process};
 use crate::process::exec::Handle;
 use crate::process::{ChildEnd, Exit, Stream};
 use crate::{NodeId, guard};
@@ -45,6 +45,7 @@ impl Streams {
         let outputs = [output(Stream::Stdout, 1), output(Stream::Stderr, 2)];
         if handle.program.flushes_lines {
             outputs[0].end.flush_lines();
+            process.family.output.flushes_lines.set(true);
         }
         Streams { node: process.node, handle, input, last_writer: Cell::default(), outputs }
     }
@@ -90,9 +91,18 @@ impl Streams {
     }
 
     /// Tells the test that a descendant of the program with these streams has failed.
-    pub(super) fn report_child(&self, child: &Process, parent: Option<String>, exit: Exit) {
-        let has_printed_last = self.last_writer.get() == Some(child.pid);
-        let end = ChildEnd { name: child.name(), parent, exit, has_printed_last };
+    pub(super) fn report_child(&self, kernel: &Kernel, child: &Process, exit: Exit) {
+        let piped = kernel.take_piped_output(child);
+        let end = ChildEnd {
+            name: child.name(),
+            pid: child.pid,
+            parent: kernel.parent_name(child),
+            parent_pid: child.family.parent.get(),
+            exit,
+            has_printed_last: self.last_writer.get() == Some(child.pid),
+            is_stage: piped.as_ref().is_some_and(|piped| piped.is_stage),
+            piped_output: piped.map(|piped| piped.tails),
+        };
         guard::inside(|| self.handle.program.on_child_end.iter().for_each(|observer| observer(&end)));
     }
 

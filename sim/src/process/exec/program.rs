@@ -29,10 +29,16 @@ pub enum Stream {
 #[doc(hidden)]
 pub struct ChildEnd {
     pub name: String,
+    pub pid: i32,
     pub parent: Option<String>,
+    pub parent_pid: i32,
     pub exit: Exit,
     /// Whether the program's latest output came from this process.
     pub has_printed_last: bool,
+    /// Whether its parent has made it a stage of a pipeline, other than the last.
+    pub is_stage: bool,
+    /// The ends of its own standard output and error, if one of them goes into a pipeline.
+    pub piped_output: Option<[Vec<u8>; 2]>,
 }
 
 type ChildObserver = Rc<dyn Fn(&ChildEnd)>;
@@ -254,7 +260,8 @@ impl Program {
         Program { may_use_debug_registers: false, ..self }
     }
 
-    /// Makes glibc flush the standard output after each line. The program still finds no terminal there.
+    /// Makes glibc, libstdc++ and Ruby flush the standard output after each line, also in a pipeline. The program still
+    /// finds no terminal there.
     #[doc(hidden)]
     pub fn flushing_lines(self) -> Program {
         Program { flushes_lines: true, ..self }

@@ -13,6 +13,7 @@ mod diagnosis;
 mod directed;
 mod evidence;
 mod failover;
+mod flushing;
 mod forming;
 mod front_end;
 mod hung_client;
@@ -54,8 +55,6 @@ use super::schema::Phase;
 use super::setup::Setup;
 use crate::assertions::Listener;
 use crate::output;
-
-const UNBUFFERED: &str = "PYTHONUNBUFFERED";
 
 /// What all parts of a run share.
 struct Run {
@@ -220,10 +219,7 @@ impl Run {
         // An invariant cannot see a line that stays in a buffer. Clients are not watched.
         if !self.setup.invariants.is_empty() && self.setup.nodes.iter().any(|node| std::ptr::eq(node, member))
         {
-            program = program.flushing_lines();
-            if !member.environment.contains_key(UNBUFFERED) {
-                program = program.env(UNBUFFERED, "1");
-            }
+            program = self.flushing_lines(member, program);
         }
         program = member.memory.or(self.memory).into_iter().fold(program, Program::memory);
         program = output::sanitizers::watch(program, &self.stage, &member.host.name, &member.host.group);

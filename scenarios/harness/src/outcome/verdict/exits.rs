@@ -161,6 +161,29 @@ fn is_failure_of_child(process: &Process, record: &ChildRecord) -> bool {
     (if is_of_test { is_hidden } else { is_crash })
         && !is_excused(record.prior_fault, record.child.exit, record.child.is_bug)
         || is_defect_of_child(process, record)
+        || is_of_test && is_defect_behind_pipe(process, record)
+}
+
+/// Returns whether a descendant of a test has shown a defect, and a pipeline has discarded its exit code. A script that
+/// gets the code may handle it, for example by trying again.
+fn is_defect_behind_pipe(process: &Process, ChildRecord { child, prior_fault, .. }: &ChildRecord) -> bool {
+    // A client may panic when its server is unavailable.
+    let is_defect = child.is_defect
+        && (child.is_bug || child.origin.is_assertion() || process.subject == ProcessKind::Command);
+    let has_tests = |end: &ProcessEnd| !end.symptoms.tests.is_empty() || end.symptoms.report.has_unnamed;
+    // Failed tests that have reached the output are reported by their names.
+    let is_reported =
+        || child.has_failed_tests && process.starts.iter().filter_map(Execution::own_end).any(has_tests);
+    // A wrapper, such as `make` or a script with `set -e`, passes the failure on.
+    let failed_parent = |child: &&ChildExit| {
+        let all = process.starts.iter().flat_map(|start| &start.children);
+        all.map(|record| &record.child).find(|other| other.pid == child.parent_pid)
+    };
+    is_defect
+        && !process.expects(&child.name)
+        && !is_excused(*prior_fault, child.exit, child.is_bug)
+        && !is_reported()
+        && std::iter::successors(Some(child), failed_parent).any(|it| it.is_stage && it.is_of_shell)
 }
 
 /// Returns whether a descendant of a node's program has aborted or shown a defect, and no fault explains that.

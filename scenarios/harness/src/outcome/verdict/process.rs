@@ -124,6 +124,14 @@ pub struct ChildExit {
     pub is_bug: bool,
     /// Whether its parent is a shell.
     pub is_of_shell: bool,
+    /// Whether it is a stage of a pipeline, other than the last.
+    pub is_stage: bool,
+    /// Whether it has reported failed tests.
+    pub has_failed_tests: bool,
+    /// Its process id.
+    pub pid: i32,
+    /// That of its parent.
+    pub parent_pid: i32,
 }
 
 /// A [`ChildExit`], and the circumstances of its end.

@@ -269,6 +269,10 @@ fn a_crashed_child_fails_unless_a_fault_explains_it() {
             is_defect: false,
             is_bug: false,
             is_of_shell: false,
+            is_stage: false,
+            has_failed_tests: false,
+            pid: 3,
+            parent_pid: 2,
         };
         let start = Execution {
             children: vec![ChildRecord { child, at: Duration::ZERO, prior_fault }],

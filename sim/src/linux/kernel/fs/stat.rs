@@ -87,8 +87,16 @@ impl Caller<'_> {
         })
     }
 
-    pub(in crate::linux::kernel) fn stat(&self, place: &Place, out: Ptr<Stat>) -> Result {
-        self.memory.put(out, &self.describe(place)?).map(|()| 0)
+    /// Answers with the status of a place that was found through `fd`.
+    pub(in crate::linux::kernel) fn stat(&self, fd: i32, mut place: Place, out: Ptr<Stat>) -> Result {
+        // The lines of `./server | tee log` must not stay in a buffer either.
+        if fd == libc::STDOUT_FILENO
+            && place.status.file_type == libc::S_IFIFO
+            && self.process.family.output.flushes_lines.get()
+        {
+            place.status = place.status.like_terminal();
+        }
+        self.memory.put(out, &self.describe(&place)?).map(|()| 0)
     }
 
     pub(in crate::linux::kernel) async fn fstatat(
@@ -99,7 +107,7 @@ impl Caller<'_> {
         flags: Flags,
     ) -> Result {
         flags.allow(LOOKUP_FLAGS | libc::AT_NO_AUTOMOUNT | libc::AT_STATX_SYNC_TYPE)?;
-        self.stat(&self.look_up(dirfd, path, flags).await?, out)
+        self.stat(dirfd.0, self.look_up(dirfd, path, flags).await?, out)
     }
 
     pub(in crate::linux::kernel) async fn statx(

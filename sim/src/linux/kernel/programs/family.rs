@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use libc::pid_t;
 
+use super::output::OutputRecord;
 use crate::linux::kernel::abi::Flags;
 use crate::linux::kernel::failure::{Result, ensure};
 use crate::linux::kernel::file::{File, IN};
@@ -42,6 +43,7 @@ pub(crate) struct Family {
     /// Whether it adopts the orphans among its descendants.
     pub(in crate::linux::kernel) is_subreaper: Cell<bool>,
     pub(in crate::linux::kernel) switches: Switches,
+    pub(crate) output: OutputRecord,
     pub(super) pidfds: RefCell<Vec<Weak<File>>>,
     pub(crate) memory: RefCell<Option<Weak<dyn Memory>>>,
     pub(in crate::linux::kernel) counters: Counters,
@@ -169,6 +171,7 @@ impl Kernel {
             environment: from.environment.clone(),
             groups: from.groups.clone(),
             switches: from.switches.clone(),
+            output: from.output.inherited(),
             exit_signal: flags.0 & libc::CSIGNAL,
             ..Family::default()
         };

@@ -4,6 +4,7 @@
 mod family;
 pub(super) mod inspection;
 mod ipc;
+mod output;
 mod pidfd;
 mod segments;
 mod semaphores;
@@ -162,6 +163,7 @@ impl Kernel {
         for number in process.open_fds().into_iter().filter(closes) {
             _ = self.close(process, number);
         }
+        process.begin_output();
         process.signals.reset_handlers(thread.tid, process.pid);
         process.timers.keep_only_alarm();
         process.threads.take();

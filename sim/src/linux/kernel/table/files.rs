@@ -90,7 +90,7 @@ calls! { |sys|
     /// Without `RENAME_WHITEOUT`.
     Partial renameat2(from_dirfd, from, dirfd, to, flags).await;
 
-    Full fstat(fd: Fd, out) => sys.stat(&sys.place_of(&sys.file(fd)?)?, out);
+    Full fstat(fd: Fd, out) => sys.stat(fd.0, sys.place_of(&sys.file(fd)?)?, out);
     #[cfg(target_arch = "x86_64")]
     Full newfstatat(dirfd, path, out, flags) => sys.fstatat(dirfd, path, out, flags).await;
     #[cfg(target_arch = "aarch64")]

@@ -31,6 +31,9 @@ pub(super) const CLONE_TAKES_TLS_FIRST: bool = true;
 pub(super) type Patch = [u8; 4];
 /// `brk 0`, and how far the program counter is past it at the stop.
 pub(super) const BREAKPOINT: Patch = 0xd420_0000_u32.to_le_bytes();
+/// `bti c`, `mov w0, #1` and `ret`.
+pub(super) const RETURN_TRUE: &[Patch] =
+    &[0xd503_245f_u32.to_le_bytes(), 0x5280_0020_u32.to_le_bytes(), 0xd65f_03c0_u32.to_le_bytes()];
 pub(super) const PAST_BREAKPOINT: u64 = 0;
 
 /// Returns the end of the addresses of a process, where its stack is. Kernels give it 39 to 48 bits.

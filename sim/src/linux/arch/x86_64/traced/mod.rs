@@ -36,6 +36,8 @@ pub(super) const CLONE_TAKES_TLS_FIRST: bool = false;
 pub(super) type Patch = [u8; 1];
 /// `int3`, and how far the program counter is past it at the stop.
 pub(super) const BREAKPOINT: Patch = [0xcc];
+/// `mov al, 1` and `ret`.
+pub(super) const RETURN_TRUE: &[Patch] = &[[0xb0], [0x01], [0xc3]];
 pub(super) const PAST_BREAKPOINT: u64 = 1;
 
 /// Returns the end of the addresses of a process, where its stack is.
