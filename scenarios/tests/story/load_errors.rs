@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::future::pending;
 use std::time::Duration;
 
+use stormglass::checker::models::counter::{Counter, Input, Output};
 use stormglass::cluster::{Feature, OpError, StoreOp, Workload};
 use stormglass::{Stage, Weather, story};
 
@@ -80,6 +81,39 @@ async fn test(stage: Stage) {
 #[story(seeds = 1, from = 1, native = true, catches = VARIANTS)]
 async fn binding(stage: Stage) {
     test(stage).await;
+}
+
+/// Tests a counter as a model of the user's own. One request in ten fails, either after a restart or always.
+#[story(seeds = 1, from = 1, native = true, catches = ["after-restart", "always"])]
+async fn own_model(stage: Stage) {
+    let world = stage.world();
+    let nodes = ["n1", "n2"].map(|name| world.node(name, pending::<()>));
+    let weather = Weather::lasting(5 * SECOND, 5 * SECOND).crashes();
+    let cluster = stage.cluster().servers("n", nodes).idle("n").weather(weather);
+    let (sum, variant) = (Cell::new(0), stage.bug().unwrap_or_default().to_owned());
+    let call = async move |_, op| {
+        let has_restarted = nodes.into_iter().any(|node| world.starts(node) > 1);
+        let is_broken = variant == "always" || variant == "after-restart" && has_restarted;
+        match op {
+            _ if is_broken && world.stream("errors").below(10) == 0 => Err(OpError::from("no worker")),
+            Input::Inc { by, .. } => {
+                sum.update(|sum| sum + by);
+                Ok(Output::Done)
+            }
+            Input::Read { .. } => Ok(Output::Value(sum.get())),
+        }
+    };
+    let workload = Workload::new(Counter, |draw| match draw.is_read() {
+        true => Input::Read { key: "x".into() },
+        false => Input::Inc { key: "x".into(), by: 1 },
+    });
+    cluster.run(workload, call).await;
+}
+
+#[test]
+fn an_own_model_has_the_same_threshold() {
+    fuzz("own_model", "after-restart").has(3, &["(0 % without faults)", "no worker"]);
+    fuzz("own_model", "always").has(0, &[]);
 }
 
 fn fuzz(story: &str, variant: &str) -> Ran {

@@ -31,9 +31,6 @@ const SPARSE_SAMPLE: u64 = 100;
 /// The first pause between two samples of a repetition. Each further one is four times as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(4);
 
-/// The percentage of errors that the data may explain in a user's model, as when a queue is often empty by chance.
-const CUSTOM_PERCENT: u64 = 15;
-
 /// How often a rehearsal tries a class of requests before it reports that none succeeds.
 const REHEARSED_TRIES: u64 = 12;
 
@@ -99,11 +96,6 @@ impl Phases {
 
     /// Records that a class of requests had more errors than without faults, and was not seen to recover.
     fn report_errors(&self, before: &LoadSample, after: &LoadSample, health: Health) -> Health {
-        let category = self.meter.with(|availability| availability.category_of(&after.class));
-        let is_custom = category == Some(OpCategory::Custom);
-        if is_custom && health == Health::Broken && after.percent() < CUSTOM_PERCENT {
-            return Health::Healthy;
-        }
         let missing = MissingEvidence::MoreErrors {
             requests: after.class.to_string(),
             percent: after.percent(),
@@ -113,6 +105,9 @@ impl Phases {
             self.evidence.add_gap(MissingEvidence::UnexaminedErrors);
             return health;
         }
+        // The data may explain the errors in a user's model, as when a queue is often empty.
+        let category = self.meter.with(|availability| availability.category_of(&after.class));
+        let is_custom = category == Some(OpCategory::Custom);
         let is_certain = !is_custom && !self.meter.with(|availability| availability.may_have_shrunk);
         self.report_outages([self.outage(missing, is_certain, after.telling_error(before))])
     }
