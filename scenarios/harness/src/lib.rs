@@ -70,8 +70,8 @@ pub use stormglass_checker as checker;
 /// Settings are its arguments, as in `story(seeds = 500)`. The manual lists them in
 /// `docs/guides/stories.md`.
 ///
-/// Each seed runs in another process, so the function cannot change the memory of the test. With `#[should_panic]` a failure is
-/// neither reduced nor kept.
+/// Each seed runs in another process, so the function cannot change the memory of the test. With `#[should_panic]` the test
+/// passes only if it finds a violation, which is neither shrunk nor saved.
 ///
 /// The test program is also the command line for its stories: `cargo test --test NAME -- stormglass fuzz --time 1h`.
 // Not `test`, which would make `#[test]` ambiguous after `use stormglass::*`.

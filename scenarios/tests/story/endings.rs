@@ -144,7 +144,8 @@ async fn a_client_process_must_finish(stage: Stage) {
 }
 
 #[story(seeds = 1)]
-#[should_panic(expected = "auditor did not run to its end")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn a_crashed_client_has_not_finished(stage: Stage) {
     stage.world().crash(stage.client("auditor", pending()));
 }
@@ -155,7 +156,8 @@ async fn a_client_may_run_indefinitely(stage: Stage) {
 }
 
 #[story(seeds = 1)]
-#[should_panic(expected = "no client got a reply after the storm")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn a_server_must_answer_after_the_storm(stage: Stage) {
     let server = || async {
         if std::fs::create_dir("lock").is_err() {
@@ -173,19 +175,22 @@ async fn an_async_main_has_the_multi_thread_runtime(stage: Stage) {
 }
 
 #[story(seeds = 2)]
-#[should_panic(expected = "the port is bound to another address")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn a_server_on_loopback_is_no_pass(stage: Stage) {
     visit(stage, || greeter("127.0.0.1:80"), "server:80").await;
 }
 
 #[story(seeds = 1)]
-#[should_panic(expected = "visitor looked for 'sever'")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn a_wrong_name_is_no_pass(stage: Stage) {
     visit(stage, || greeter("0.0.0.0:80"), "sever:80").await;
 }
 
 #[story(seeds = 1)]
-#[should_panic(expected = "No such file")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn a_server_that_never_starts_is_no_pass(stage: Stage) {
     visit(stage, without_settings, "server:80").await;
 }
@@ -200,7 +205,8 @@ async fn a_story_may_test_a_refusal(stage: Stage) {
 }
 
 #[story(seeds = 3, from = 0, native = true)]
-#[should_panic(expected = "all reads or all writes after the storm have failed")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn one_lasting_outage_is_enough(stage: Stage) {
     let history = stage.history(Kv::default());
     history.get("x", async { None::<String> }).await;
@@ -211,7 +217,8 @@ async fn one_lasting_outage_is_enough(stage: Stage) {
 }
 
 #[story(seeds = 1)]
-#[should_panic(expected = "c no longer listens")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn every_replica_must_come_back(stage: Stage) {
     let server = || async {
         if std::fs::create_dir("lock").is_err() {
@@ -232,7 +239,8 @@ async fn answer_from_seed_two(stage: Stage) {
 }
 
 #[story(seeds = 3, from = 0, native = true)]
-#[should_panic(expected = "no operation returned")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn most_runs_must_test_something(stage: Stage) {
     answer_from_seed_two(stage).await;
 }
@@ -240,6 +248,31 @@ async fn most_runs_must_test_something(stage: Stage) {
 #[story(seeds = 5, from = 0, native = true)]
 async fn some_runs_may_test_nothing(stage: Stage) {
     answer_from_seed_two(stage).await;
+}
+
+#[test]
+fn a_test_without_a_verdict_says_why_and_is_no_expected_failure() {
+    let folder = tempfile::tempdir().unwrap();
+    for (test, why) in [
+        ("endings::a_crashed_client_has_not_finished", "auditor did not run to its end"),
+        ("endings::a_server_must_answer_after_the_storm", "no client got a reply after the storm"),
+        ("endings::a_server_on_loopback_is_no_pass", "the port is bound to another address"),
+        ("endings::a_wrong_name_is_no_pass", "visitor looked for 'sever'"),
+        ("endings::a_server_that_never_starts_is_no_pass", "No such file"),
+        ("endings::one_lasting_outage_is_enough", "all reads or all writes after the storm have failed"),
+        ("endings::every_replica_must_come_back", "c no longer listens"),
+        ("endings::most_runs_must_test_something", "no operation returned"),
+        ("endings::a_read_must_follow_a_fault", "no read was answered after any fault"),
+        ("one_process::a_bug_cannot_be_planted", "need a `Stage`"),
+        ("passing::inconclusive_runs_are_no_pass", "UNDECIDED: all 3 runs were inconclusive"),
+        ("passing::declared_events_must_occur", "UNDECIDED: never seen in 3 runs: an election"),
+        ("passing::a_native_story_has_no_processes", "remove `native = true`"),
+        ("passing::a_native_story_has_no_tokio", "remove `native = true`"),
+        ("passing::a_wrong_setting_is_named", "the setting `date`: '31.1.2026' is not a date"),
+        ("passing::no_seed_is_no_pass", "a test needs at least one"),
+    ] {
+        run(folder.path(), &["--ignored", "--exact", test]).has(101, &[why, "needs a violation"]);
+    }
 }
 
 #[test]
@@ -396,7 +429,8 @@ async fn read_before_the_crash(stage: Stage) {
 }
 
 #[story(seeds = 3, from = 0)]
-#[should_panic(expected = "no read was answered after any fault")]
+#[ignore = "another test runs it"]
+#[should_panic]
 async fn a_read_must_follow_a_fault(stage: Stage) {
     read_before_the_crash(stage).await;
 }

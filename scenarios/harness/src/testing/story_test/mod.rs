@@ -15,9 +15,11 @@ use std::sync::OnceLock;
 
 pub use self::function::TestFunction;
 pub use self::settings::Settings;
+use crate::outcome::Verdict;
 use crate::story::Story;
+use crate::support::ci_log::inert;
 use crate::support::test_program::TestProgram;
-use crate::support::{CommandError, CommandResult};
+use crate::support::{CommandError, CommandResult, print_note};
 
 /// A test that `#[stormglass::story]` has declared.
 #[derive(Debug)]
@@ -34,6 +36,14 @@ pub struct StoryTest {
     pub command: fn(Vec<Story>, &[OsString]) -> CommandResult,
     /// The test that was registered before it.
     pub next: OnceLock<&'static StoryTest>,
+}
+
+/// The message of a test that does not pass.
+enum Complaint {
+    /// The code under test has violated safety or liveness.
+    Violation(String),
+    /// The test is undecided or broken.
+    NoVerdict(String),
 }
 
 /// The types that the function of a test may return.
@@ -70,33 +80,38 @@ impl StoryTest {
         registry::run_command(self);
         let message = match self.check() {
             Ok(None) => return,
-            Ok(Some(message)) => message,
+            Ok(Some(Complaint::Violation(message))) => panic!("{}", inert(&message)),
+            Ok(Some(Complaint::NoVerdict(message))) => message,
             Err(Usage(text) | Internal(text) | NoStory { text, .. }) => {
                 format!("the test could not run: {text}")
             }
             Err(StdoutClosed) => "the test could not run: a pipe was closed".to_owned(),
         };
-        panic!("{}", crate::support::ci_log::inert(&message));
+        // A panic would make a `#[should_panic]` test pass, so that one fails by returning.
+        assert!(self.should_panic, "{}", inert(&message));
+        print_note(format!("{message}\n`#[should_panic]` needs a violation, and none was found"));
     }
 
-    /// Returns the message of the first failure, if there is one.
-    fn check(&self) -> Result<Option<String>, CommandError> {
+    /// Returns why the test does not pass, if it does not.
+    fn check(&self) -> Result<Option<Complaint>, CommandError> {
         let settings = (self.settings)(Settings::default()).with_budget_of_environment();
         let settings = &settings.map_err(CommandError::Usage)?;
         settings.validate(self.function).map_err(CommandError::Usage)?;
-        match seeds::run(&self.to_story(settings), settings)? {
-            seeds::TestResult::Holds => Ok(None),
-            seeds::TestResult::Undecided(why) => Ok(Some(format!("UNDECIDED: {why}"))),
-            seeds::TestResult::Fails(failure) => match crate::run::unsupported::reason(&failure.outcome) {
-                // A panic would make a `#[should_panic]` test pass, so return normally to make it fail.
-                Some(why) if self.should_panic => {
-                    crate::support::print_note(format!("the test could not run: {why}"));
-                    Ok(None)
-                }
-                Some(why) => Err(CommandError::usage(why)),
-                None => failure.report(self, settings).map(Some),
-            },
+        let failure = match seeds::run(&self.to_story(settings), settings)? {
+            seeds::TestResult::Holds => return Ok(None),
+            seeds::TestResult::Undecided(why) => {
+                return Ok(Some(Complaint::NoVerdict(format!("UNDECIDED: {why}"))));
+            }
+            seeds::TestResult::Fails(failure) => failure,
+        };
+        if let Some(why) = crate::run::unsupported::reason(&failure.outcome) {
+            return Err(CommandError::usage(why));
         }
+        let has_wrong_setting = settings.native && failure.outcome.lacks_isolation();
+        let is_violation =
+            matches!(failure.outcome.verdict, Verdict::Safety | Verdict::Liveness) && !has_wrong_setting;
+        let message = failure.report(self, settings)?;
+        Ok(Some(if is_violation { Complaint::Violation(message) } else { Complaint::NoVerdict(message) }))
     }
 
     fn to_story(&self, settings: &Settings) -> Story {
