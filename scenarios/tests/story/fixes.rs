@@ -57,12 +57,13 @@ fn every_command_withdraws_a_fix_when_it_sees_the_bug_again() {
 }
 
 #[test]
-fn a_verified_fix_costs_a_few_runs_until_the_bug_is_back() {
+fn a_verified_fix_costs_half_the_runs_until_the_bug_is_back() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     find(folder, "BUG=2");
     let whole = test(folder, &[]).has(0, &[]).after("not seen in").to_owned();
-    test(folder, &[]).has(0, &["verified before", "8 similar runs"]);
+    let runs: u64 = whole.split(' ').next().unwrap().parse().unwrap();
+    test(folder, &[]).has(0, &["verified before", &format!("and {} similar runs", runs.div_ceil(2))]);
     let campaign = "stormglass fuzz story/fixes/has_a_rare_bug --seeds 1 --corpus stormglass-corpus -v";
     let ran = run(folder, &Vec::from_iter(campaign.split(' '))).has(0, &["verified"]);
     assert!(!ran.text.contains("not shown"), "{}", ran.text);
@@ -107,15 +108,43 @@ fn a_rare_failure_is_measured_until_it_has_a_rate() {
 }
 
 #[test]
-fn a_finding_without_a_rate_is_cheap_but_only_the_user_can_accept_its_fix() {
+fn a_rare_bug_that_returns_is_seen() {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, file) = (folder.path(), find(folder.path(), "BUG=40"));
+    test(folder, &[]).has(0, &["not seen in"]);
+    let record = fs::read(file.with_extension("fix")).unwrap();
+    test(folder, &[]).has(0, &["verified before"]);
+    assert_eq!(fs::read(file.with_extension("fix")).unwrap(), record);
+    // Too few of the runs have a verdict.
+    test(folder, &["DECIDED=40"]).has(FAILED, &["UNDECIDED", "10 minutes"]);
+    // Each divisor stands for another build, in which other runs fail.
+    for bug in ["BUG=37", "BUG=41", "BUG=43"] {
+        let copy = tempfile::tempdir().unwrap();
+        let kept = copy.path().join(file.strip_prefix(folder).unwrap());
+        fs::create_dir(kept.parent().unwrap()).unwrap();
+        fs::copy(&file, &kept).unwrap();
+        fs::write(kept.with_extension("fix"), &record).unwrap();
+        test(copy.path(), &[bug, "HIDDEN=1"]).has(FAILED, &["still fails"]);
+    }
+}
+
+#[test]
+fn a_finding_without_a_rate_is_undecided_until_the_user_accepts_its_fix() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let file = find(folder, "BUG=99999999999");
-    test(folder, &[]).has(0, &["60 similar runs passed", "not verified"]);
-    test(folder, &[]).has(0, &["8 similar runs passed", "not verified"]);
+    let is_undecided =
+        || test(folder, &[]).has(FAILED, &["UNDECIDED", "60 similar runs passed", "--tries N"]);
+    is_undecided();
     let replay = |tries| run(folder, &["stormglass", "replay", file.to_str().unwrap(), "--tries", tries]);
     replay("3").has(0, &[]);
-    test(folder, &[]).has(0, &["not verified"]);
+    is_undecided();
     replay("100").has(0, &[]);
-    test(folder, &[]).has(0, &["verified before"]);
+    test(folder, &[]).has(0, &["verified before", "and 50 similar runs"]);
+
+    // Earlier versions also saved such a record for runs that showed nothing.
+    let record = file.with_extension("fix");
+    let text = fs::read_to_string(&record).unwrap();
+    fs::write(record, text.replace("\"is_verified\": true", "\"is_verified\": false")).unwrap();
+    is_undecided();
 }

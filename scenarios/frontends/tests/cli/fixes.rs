@@ -15,6 +15,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("fixes::the_guide_leads_to_a_verified_fix", the_guide_leads_to_a_verified_fix),
     ("fixes::an_edit_does_not_hide_a_bug", an_edit_does_not_hide_a_bug),
     ("fixes::a_pass_needs_a_rate_and_enough_tries", a_pass_needs_a_rate_and_enough_tries),
+    ("fixes::a_corpus_measures_a_finding_or_is_undecided", a_corpus_measures_a_finding_or_is_undecided),
     ("fixes::another_symptom_is_no_fix", another_symptom_is_no_fix),
     (
         "fixes::a_stored_finding_keeps_its_identity_but_not_its_rate",
@@ -127,6 +128,24 @@ fn a_pass_needs_a_rate_and_enough_tries() {
     call(folder, "fuzz s.toml --corpus findings").code(64).stderr("f.json: ").stderr("missing field `tries`");
 }
 
+fn a_corpus_measures_a_finding_or_is_undecided() {
+    let Some(folder) = edited_to("true") else { return };
+    let folder = folder.path();
+    let fuzz =
+        |options: &str| call(folder, &format!("fuzz s.toml --from 1 --seeds 1 --corpus findings {options}"));
+    fuzz("--findings new -v").code(0).stderr("it failed in 8 of");
+    fs::remove_file(folder.join("findings/f.fix")).unwrap();
+    fs::remove_dir_all(folder.join("findings/stormglass-inputs")).unwrap();
+    fuzz("--findings new").code(3).stdout("1 pass, but are not shown to be fixed").stderr("--tries N");
+
+    // A bug that is listed as open, among all findings of earlier campaigns, needs no proof of a fix.
+    fs::write(folder.join("c.sh"), "exit 3").unwrap();
+    let failed = call(folder, "fuzz s.toml --from 1 --seeds 1 --findings new -v");
+    fs::write(folder.join("known"), crate::known::suggested_lines(&failed)).unwrap();
+    fs::write(folder.join("c.sh"), "true").unwrap();
+    fuzz("--known known").code(0);
+}
+
 fn another_symptom_is_no_fix() {
     let Some(folder) = edited_to(&script(1, 4)) else { return };
     call(folder.path(), &format!("{REPLAY} --tries 12"))
@@ -166,14 +185,14 @@ fn an_upgrade_alone_is_no_fix() {
     });
     let corpus = "fuzz s.toml --corpus findings --findings new --from 1 --seeds 1 --jobs 1";
     call(folder, &format!("{REPLAY} --tries 4")).code(3).stdout("the programs have not changed");
-    call(folder, corpus).stdout("1 pass, but are not shown to be fixed");
+    call(folder, corpus).code(3).stdout("1 pass, but are not shown to be fixed");
 
     // An edit that fixes nothing: the recorded program does not fail under this simulator either.
     fs::write(folder.join("c.sh"), format!("{server} # edited")).unwrap();
     for tries in ["", "--tries 4"] {
         call(folder, &format!("{REPLAY} {tries}")).code(3).stdout("so do those of the programs that failed");
     }
-    call(folder, corpus).stdout("1 pass, but are not shown to be fixed");
+    call(folder, corpus).code(3).stdout("1 pass, but are not shown to be fixed");
 }
 
 fn a_rust_finding_loses_the_rate_of_another_revision() {
@@ -221,7 +240,7 @@ fn measuring_runs_no_recorded_host_command() {
     fs::write(folder.join("s.toml"), CLIENT).unwrap();
     fs::write(folder.join("c.sh"), "true").unwrap();
     call(folder, &format!("replay {finding}")).code(3);
-    // A corpus measures the recorded programs only after an upgrade.
+    // A corpus measures the recorded programs after an upgrade too.
     let mut stored: Value = serde_json::from_slice(&fs::read(folder.join(finding)).unwrap()).unwrap();
     stored["stormglass"] = "0.2.2+0".into();
     fs::write(folder.join(finding), stored.to_string()).unwrap();

@@ -26,7 +26,6 @@ pub(crate) const TESTS: &[Test] = &[
     ("remarks::the_host_has_other_programs", the_host_has_other_programs),
     ("remarks::the_simulator_has_limits", the_simulator_has_limits),
     ("remarks::earlier_results_are_incomplete", earlier_results_are_incomplete),
-    ("remarks::a_stored_finding_has_no_rate", a_stored_finding_has_no_rate),
     ("remarks::maelstrom_nodes_talk_only_to_clients", maelstrom_nodes_talk_only_to_clients),
 ];
 
@@ -216,15 +215,6 @@ fn earlier_results_are_incomplete() {
     let finding = fs::read_dir(folder.join("corpus")).unwrap().flatten().map(|entry| entry.path());
     let finding = finding.filter(|path| path.extension().is_some_and(|it| it == "json")).min().unwrap();
     call(folder, &format!("replay {} --tries 0 -v", finding.display())).remark(RemarkKind::SettingGone);
-}
-
-fn a_stored_finding_has_no_rate() {
-    let Some(folder) = story(&CLIENT.replace("'c'", "'counter'"), "true") else { return };
-    fs::rename(folder.path().join("s.toml"), folder.path().join("story.toml")).unwrap();
-    fs::create_dir(folder.path().join("corpus")).unwrap();
-    fs::write(folder.path().join("corpus/f.json"), include_str!("format4.json")).unwrap();
-    call(folder.path(), "fuzz story.toml --from 0 --seeds 1 --corpus corpus")
-        .remark(RemarkKind::FixUnmeasured);
 }
 
 fn maelstrom_nodes_talk_only_to_clients() {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::tally::known::is_same_story;
-use super::verify::SEARCH_TIME;
+use super::verify::FINDING_BUDGET;
 use super::{
     Attachments, Campaign, FixRecord, FixStatus, KnownFailures, Pool, SavedRun, measure_recorded,
     stored_rate, verify_kept,
@@ -95,6 +95,7 @@ impl Corpus {
         stories: &Catalog,
         pool: &mut Pool,
         known: &KnownFailures,
+        has_fixed_bugs: bool,
         on_failure: &mut dyn FnMut(&SavedRun, SavedRun) -> Result<(), CommandError>,
     ) -> Result<String, CommandError> {
         for (_, finding) in &mut self.findings {
@@ -123,14 +124,18 @@ impl Corpus {
                 let status = try_similar_runs(finding, path, stories, pool)?;
                 let is_fixed = status.is_fixed();
                 if self.is_verbose || !is_fixed {
-                    print_wrapped_note(format!("{}: {status}", path.display()));
+                    print_wrapped_note(status.in_corpus(path, str::to_owned));
                 }
                 if let Some(failed_run) = status.finding() {
                     failing.insert(path);
                     on_failure(finding, failed_run.clone())?;
                 } else if !is_fixed {
                     undecided.insert(path.display().to_string(), status.to_string());
-                    self.undecided_stories.extend(status.lacks_evidence().then(|| finding.story.clone()));
+                    // A bug that is listed as open needs no proof of a fix.
+                    let is_listed = |failure: &&Failure| known.entry(failure, &finding.story).is_some();
+                    if has_fixed_bugs || !finding.failures().iter().all(is_listed) {
+                        self.undecided_stories.insert(finding.story.clone());
+                    }
                 }
             } else if !fails {
                 warn_of_unused_streams(finding, path, pool)?;
@@ -192,13 +197,17 @@ fn try_similar_runs(
         && finding.profile().is_loaded_from_file()
         && (programs.is_none() || programs.as_ref() == stories.hashes(&finding.story));
     let baseline = |pool: &Pool| {
-        let mut measured = None;
-        if !finding.is_of_this_build() && !is_only_upgraded {
-            // The recorded story came with the finding, so it may run commands on the host only if the user has it too.
-            let trust = TrustedStories::of_finding(path, Path::new(&finding.story));
-            measured = inputs::with_trust(trust, || measure_recorded(path, || pool.another(), SEARCH_TIME))?;
+        let stored = stored_rate(finding, path);
+        // Whatever another build has measured, this one may not find the failure at all.
+        let is_upgraded = !finding.is_of_this_build();
+        if is_only_upgraded || !is_upgraded && !stored.is_vague() {
+            return Ok(stored);
         }
-        Ok(measured.unwrap_or_else(|| stored_rate(finding, path)))
+        // The recorded story came with the finding, so it may run commands on the host only if the user has it too.
+        let trust = TrustedStories::of_finding(path, Path::new(&finding.story));
+        let measured =
+            inputs::with_trust(trust, || measure_recorded(path, || pool.another(), FINDING_BUDGET))?;
+        Ok(measured.filter(|rate| is_upgraded || rate.tries > stored.tries).unwrap_or(stored))
     };
     let mut record = FixRecord::read(finding, path, stories).unless(is_only_upgraded);
     // `drop` discards the progress notes.

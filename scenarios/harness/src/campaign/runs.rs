@@ -43,10 +43,11 @@ impl Campaign {
         let Some(mut corpus) = self.corpus.take() else { return Ok(None) };
         let cpu_ms = self.cpu_clock(pool);
         let has_fixed_bugs = corpus.has_fixed_bugs(&self.folder);
-        let summary = corpus.run(&self.stories.clone(), pool, known, &mut |original, failed| {
-            let fixed = if has_fixed_bugs { original.failures() } else { Vec::new() };
-            self.count_corpus_run(failed, &fixed, known, report)
-        })?;
+        let summary =
+            corpus.run(&self.stories.clone(), pool, known, has_fixed_bugs, &mut |original, failed| {
+                let fixed = if has_fixed_bugs { original.failures() } else { Vec::new() };
+                self.count_corpus_run(failed, &fixed, known, report)
+            })?;
         for tally in &mut self.state.tallies {
             tally.has_unverified_finding =
                 corpus.has_orphan || corpus.undecided_stories.contains(&tally.story);

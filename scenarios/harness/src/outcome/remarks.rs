@@ -188,8 +188,6 @@ remarks! {
     MissingInput { flag, path, consequence } = "{flag} {path} does not exist, so {consequence}";
     /// A corpus that several campaigns share.
     FindingNotRun { why } = "not run: {why}";
-    /// A fixed server, whose finding has no failure rate that this build can use.
-    FixUnmeasured { passed } = "{passed} similar runs passed, but they may also have passed before the change";
     /// A server with a known failure that ends every run, compared with an earlier campaign.
     NotTestedAgain { title } = "no run reached all checks, so this was not tested again: {title}";
 

@@ -6,9 +6,12 @@
 
 use std::path::Path;
 
-use super::measure;
+use super::{measure, measure_if_rare};
 use crate::campaign::reproduction::REVISION;
-use crate::campaign::{Attachments, Pool, Reproduction, SavedRun, TimeBudget, replayable_manifest};
+use crate::campaign::{
+    Attachments, BudgetClock, Pool, Reproduction, SavedRun, TimeBudget, replayable_manifest,
+};
+use crate::outcome::Tolerance;
 use crate::run::inputs;
 use crate::support::CommandError;
 
@@ -39,5 +42,16 @@ pub(crate) fn measure_recorded(
 ) -> Result<Option<Reproduction>, CommandError> {
     let Some(manifest) = replayable_manifest(path) else { return Ok(None) };
     let original = SavedRun::load(path).map_err(CommandError::Usage)?;
-    inputs::with_recorded(manifest, || measure(&original, &mut new_pool(), u64::MAX, time))?.map(Some)
+    let measured = inputs::with_recorded(manifest, || {
+        let pool = &mut new_pool();
+        let clock = BudgetClock::start(pool);
+        let rate = measure(&original, pool, u64::MAX, time)?;
+        // Thousands of further runs are worth their time only if this build still has the failure.
+        let is_rare = rate.is_vague()
+            && !rate.is_unmeasured()
+            && (pool.run_all(vec![original.request()])?.iter())
+                .any(|replay| original.recurs_in(replay, Tolerance::OtherBuild));
+        if is_rare { measure_if_rare(&original, rate, pool, clock.left(time)) } else { Ok(rate) }
+    })?;
+    measured.map(Some)
 }

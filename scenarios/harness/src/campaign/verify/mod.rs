@@ -15,24 +15,29 @@ mod similar_runs;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
+use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
 
 pub(crate) use self::baseline::{has_same_simulator, measure_recorded, stored_rate};
 use self::coverage::{ENOUGH_SEEDS, VerifiedExtent};
+use self::record::FinishedSearch;
 pub(crate) use self::record::FixRecord;
 pub(crate) use self::saved::measure_rare_finding;
 pub(crate) use self::similar_runs::SimilarRuns;
 use super::reproduction::Reproduction;
 use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
-use crate::outcome::{Failure, Remark, RunResult, StoryKind, Tolerance, Verdict};
-use crate::support::{CommandError, Stopwatch, aims_at_site};
+use crate::outcome::{Failure, RunResult, StoryKind, Tolerance, Verdict};
+use crate::support::{CommandError, Stopwatch, aims_at_site, shell_word};
 pub(crate) use file_system::OnExt4;
 
 /// Measuring a reproduction rate stops after this many reproductions or [`MAX_MEASURED`] runs.
 const ENOUGH_FAILURES: u64 = 8;
 const MAX_MEASURED: u64 = 200;
+
+/// The number of tries after which a failure counts as too rare to be measured.
+const MAX_MEASURED_IF_RARE: u64 = 2000;
 
 /// Measuring gives up after this many runs in a row have each failed with a signature not seen before. That happens if a
 /// panic's message contains a random word, and further runs are then unlikely to match the finding.
@@ -44,14 +49,15 @@ const BLIND_TRIES: u64 = 60;
 /// The maximum number of runs per required pass, since some count neither as a pass nor as a reproduction.
 const MAX_WASTE: u64 = 4;
 
-/// The number of similar runs for a finding whose verification has finished: two of each kind.
-const REGRESSION_RUNS: u64 = 8;
+/// The least number of similar runs for a finding whose fix is verified: two of each kind.
+const MIN_REGRESSION_RUNS: u64 = 8;
 
 /// How often a verification saves its progress, in case it is killed.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The time for checking that one finding of a corpus is fixed.
-pub(crate) const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
+/// The CPU time for the similar runs of one finding of a corpus. Measuring its rate may take as long.
+const BUDGET_MINUTES: u64 = 10;
+pub(crate) const FINDING_BUDGET: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60 * BUDGET_MINUTES));
 
 /// The result of checking whether a finding's failure is fixed.
 #[derive(Serialize)]
@@ -77,7 +83,7 @@ pub(crate) enum FixStatus {
         #[serde(flatten)]
         coverage: VerifiedExtent,
     },
-    /// The fix was verified before, and a few similar runs have passed again.
+    /// The fix was verified before, and enough similar runs have passed again.
     Verified { passed: u64, passed_before: u64 },
     /// Too few similar runs passed, or the required number is unknown.
     Undecided { passed: u64, needed: Option<u64> },
@@ -116,16 +122,27 @@ impl FixStatus {
         matches!(self, Self::NotSeen { .. } | Self::Verified { .. })
     }
 
-    /// Returns whether a corpus with this finding keeps its campaign from passing. If the earlier rate is unknown, no
-    /// number of runs could show a fix, so any that pass must do.
-    pub(crate) fn lacks_evidence(&self) -> bool {
-        matches!(
-            self,
-            Self::Undecided { needed: Some(_), .. }
-                | Self::Undecided { passed: 0, .. }
-                | Self::Unchanged { passed: 0 }
-                | Self::NeedsSweep
-        )
+    /// Describes the status of the finding at `path` in a corpus, and what would decide it. `command` completes the
+    /// arguments of a command line.
+    pub(crate) fn in_corpus(&self, path: &Path, command: fn(&str) -> String) -> String {
+        let advice = match self {
+            Self::Undecided { needed: Some(_), .. } => format!(
+                "; the others had no verdict, or did not fit into {BUDGET_MINUTES} minutes of CPU time. The next test of \
+                 the same programs continues"
+            ),
+            Self::Undecided { needed: None, .. } => {
+                let replay = format!("replay {} --tries N", shell_word(&path.to_string_lossy()));
+                format!(
+                    "; its failure rate is unknown. `{}` accepts the fix if N runs pass, at least {BLIND_TRIES}",
+                    command(&replay)
+                )
+            }
+            Self::Unchanged { .. } | Self::NoLongerFound { .. } => {
+                "; replace this finding with a new one of its bug, or delete it".to_owned()
+            }
+            _ => String::new(),
+        };
+        format!("{}: {self}{advice}", path.display())
     }
 
     /// Returns the finding of the run that failed during verification, if any.
@@ -176,9 +193,10 @@ impl fmt::Display for FixStatus {
                 f,
                 "undecided: only {passed} similar runs passed, and {needed} are needed to show a fix"
             ),
-            Self::Undecided { passed, needed: None } => {
-                write!(f, "undecided: {}", Remark::FixUnmeasured { passed: &passed.to_string() })
-            }
+            Self::Undecided { passed, needed: None } => write!(
+                f,
+                "undecided: {passed} similar runs passed, but they may also have passed before the change"
+            ),
         }
     }
 }
@@ -198,6 +216,19 @@ pub(crate) fn measure(
         max_tries.min(MAX_MEASURED),
         time,
     )
+}
+
+/// Continues to measure a failure that has recurred too seldom for a rate.
+fn measure_if_rare(
+    finding: &SavedRun,
+    rate: Reproduction,
+    pool: &mut Pool,
+    time: TimeBudget,
+) -> Result<Reproduction, CommandError> {
+    if !rate.is_vague() {
+        return Ok(rate);
+    }
+    measure_further(finding, rate, Reproduction::FEW_FAILURES, pool, MAX_MEASURED_IF_RARE, time)
 }
 
 fn is_trial_of_sweep(finding: &SavedRun) -> bool {
@@ -241,8 +272,8 @@ fn measure_further(
     Ok(baseline)
 }
 
-/// Checks that a finding of a corpus is fixed. If `record` has a finished verification, a few runs suffice. Otherwise
-/// the verification continues, and `baseline` supplies the earlier failure rate unless `record` has stored it.
+/// Checks that a finding of a corpus is fixed. If `record` has a finished verification, checks that the failure is not
+/// back. Otherwise the verification continues, and `baseline` supplies the earlier failure rate unless `record` has it.
 pub(crate) fn verify_kept(
     finding: &SavedRun,
     record: &mut FixRecord,
@@ -250,29 +281,31 @@ pub(crate) fn verify_kept(
     pool: &mut Pool,
     progress: &dyn Fn(String),
 ) -> Result<FixStatus, CommandError> {
-    let Some(earlier) = record.finished().cloned() else {
+    let Some(FinishedSearch { baseline, passed: passed_before, .. }) = record.finished().cloned() else {
         let baseline = record.baseline().map_or_else(|| baseline(pool), Ok)?;
-        // Too few runs leave the test undecided if the rate says how many must pass, so these get more time.
-        let time = SEARCH_TIME.map(|time| if baseline.needed_tries().is_some() { 10 * time } else { time });
-        let status = verify(finding, record, &baseline, None, pool, time, progress)?;
+        let status = verify(finding, record, &baseline, None, pool, FINDING_BUDGET, progress)?;
         record.conclude(&status, &baseline);
         return Ok(status);
     };
-    let mut runs = VerificationRuns::default();
-    let indices = 0..BLIND_TRIES * MAX_WASTE;
-    try_until(finding, SimilarRuns::nth, pool, indices, SEARCH_TIME, &mut |request, outcome| {
-        runs.add(finding, &earlier.baseline, SimilarRuns::is_plain(request.tag), request, outcome);
-        runs.same_failure.is_some() || runs.count >= REGRESSION_RUNS && (runs.passed > 0 || runs.has_failed())
+    // If n runs miss a bug with a probability of 1 %, half as many do with 10 %. Without a rate, n is the user's choice.
+    let goal = baseline.needed_tries().unwrap_or(passed_before).div_ceil(2).max(MIN_REGRESSION_RUNS);
+    let (count, passed) = record.progress(&baseline);
+    let mut runs = VerificationRuns { count, passed, ..VerificationRuns::default() };
+    let indices = count..count.saturating_add(goal.max(BLIND_TRIES).saturating_mul(MAX_WASTE));
+    try_until(finding, SimilarRuns::nth, pool, indices, FINDING_BUDGET, &mut |request, outcome| {
+        runs.add(finding, &baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+        progress(runs.progress(goal));
+        runs.is_enough(goal)
     })?;
-    if let Some(status) = runs.take_failure() {
-        record.conclude(&status, &earlier.baseline);
-        return Ok(status);
+    let passed = runs.passed;
+    if !runs.has_failed() && passed < goal {
+        // Only now is the record changed, so that a test which passes leaves the files of a project as they are.
+        record.save_progress(runs.count, passed, &baseline);
+        return Ok(FixStatus::Undecided { passed, needed: Some(goal) });
     }
-    Ok(match runs.passed {
-        0 => FixStatus::Undecided { passed: 0, needed: Some(1) },
-        passed if earlier.is_verified => FixStatus::Verified { passed, passed_before: earlier.passed },
-        passed => FixStatus::Undecided { passed, needed: None },
-    })
+    let status = runs.take_failure().unwrap_or(FixStatus::Verified { passed, passed_before });
+    record.conclude(&status, &baseline);
+    Ok(status)
 }
 
 /// Tries to reproduce a finding's failure, until `wanted` tries have passed, or as many as the baseline calls for. In
@@ -291,11 +324,12 @@ pub(crate) fn verify(
     }
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
-    let (count, passed) = if wanted.is_none() { record.progress(baseline) } else { (0, 0) };
+    let is_resumable = wanted.is_none() && needed.is_some();
+    let (count, passed) = if is_resumable { record.progress(baseline) } else { (0, 0) };
     let mut runs = VerificationRuns { count, passed, ..VerificationRuns::default() };
     // The record never gets past a run that has failed, or the next verification would skip that run.
     let mut save = |runs: &VerificationRuns| {
-        if wanted.is_none() && !runs.has_failed() {
+        if is_resumable && !runs.has_failed() {
             record.save_progress(runs.count, runs.passed, baseline);
         }
     };
@@ -307,9 +341,8 @@ pub(crate) fn verify(
             save(&runs);
             saved = Stopwatch::start();
         }
-        progress(format!("searching around the finding: {} of {goal} runs have passed", runs.passed));
-        // After another failure, keep looking for the finding's own, but only for `goal` runs in all.
-        runs.same_failure.is_some() || runs.passed >= goal || runs.new_failure.is_some() && runs.count >= goal
+        progress(runs.progress(goal));
+        runs.is_enough(goal)
     })?;
     save(&runs);
     let passed = runs.passed;
@@ -392,6 +425,16 @@ impl VerificationRuns {
             self.passed += 1;
             self.coverage.add(finding, &outcome, is_plain);
         }
+    }
+
+    /// Returns whether the search for `goal` passing runs is over.
+    fn is_enough(&self, goal: u64) -> bool {
+        // After another failure, keep looking for the finding's own, but only for `goal` runs in all.
+        self.same_failure.is_some() || self.passed >= goal || self.new_failure.is_some() && self.count >= goal
+    }
+
+    fn progress(&self, goal: u64) -> String {
+        format!("searching around the finding: {} of {goal} runs have passed", self.passed)
     }
 
     fn has_failed(&self) -> bool {

@@ -30,8 +30,8 @@ struct RecordFile {
 /// The result of a verification in which enough runs have passed, and none has failed.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct FinishedSearch {
-    /// Whether the runs show a fix. They do not if the earlier rate is unknown, unless the user has accepted them.
-    pub(super) is_verified: bool,
+    /// Whether the runs show a fix. Earlier versions also saved runs that did not, because the rate was unknown.
+    is_verified: bool,
     pub(super) passed: u64,
     pub(super) baseline: Reproduction,
 }
@@ -99,7 +99,7 @@ impl FixRecord {
     }
 
     pub(super) fn finished(&self) -> Option<&FinishedSearch> {
-        self.stored.finished.as_ref().filter(|_| self.is_edited)
+        self.stored.finished.as_ref().filter(|search| self.is_edited && search.is_verified)
     }
 
     fn unfinished(&self) -> Option<&UnfinishedSearch> {
@@ -131,18 +131,19 @@ impl FixRecord {
     /// Saves a verification that has passed as many runs as the failure rate in `baseline` demands. Deletes the
     /// record if the failure is back.
     pub(crate) fn conclude(&mut self, status: &FixStatus, baseline: &Reproduction) {
-        let (is_verified, passed) = match *status {
-            FixStatus::StillFails { .. } if self.is_edited => return self.store(None, None),
-            FixStatus::NotSeen { passed, .. } => (true, passed),
-            FixStatus::Undecided { passed, needed: None } => (false, passed),
-            _ => return,
-        };
-        // `--tries` may ask for fewer runs than the rate does.
-        if self.is_edited && passed >= baseline.needed_tries().unwrap_or(BLIND_TRIES) {
-            let earlier = self.stored.finished.clone().filter(|search| search.is_verified);
-            let search =
-                earlier.unwrap_or(FinishedSearch { is_verified, passed, baseline: baseline.clone() });
-            self.store(Some(search), None);
+        if !self.is_edited {
+            return;
+        }
+        let earlier = self.finished().cloned();
+        match *status {
+            FixStatus::StillFails { .. } => self.store(None, None),
+            FixStatus::Verified { .. } => self.store(earlier, None),
+            // `--tries` may ask for fewer runs than the rate does.
+            FixStatus::NotSeen { passed, .. } if passed >= baseline.needed_tries().unwrap_or(BLIND_TRIES) => {
+                let search = FinishedSearch { is_verified: true, passed, baseline: baseline.clone() };
+                self.store(earlier.or(Some(search)), None);
+            }
+            _ => {}
         }
     }
 

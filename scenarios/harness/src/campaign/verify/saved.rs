@@ -5,15 +5,12 @@ use std::time::Duration;
 
 use stormglass_checker::Sort;
 
-use super::{MAX_MEASURED, measure, measure_further, stored_rate};
-use crate::campaign::{Campaign, Pool, Reproduction, SavedRun, TimeBudget, build, write_atomically};
+use super::{MAX_MEASURED, measure, measure_if_rare, stored_rate};
+use crate::campaign::{Campaign, Pool, SavedRun, TimeBudget, build, write_atomically};
 use crate::support::{CommandError, Stopwatch};
 
 /// Measuring all findings may take a tenth of the campaign's real time, but at least this long.
 const MIN_TIME: Duration = Duration::from_secs(1);
-
-/// The number of tries after which a failure counts as too rare to be measured.
-const MAX_MEASURED_IF_RARE: u64 = 2000;
 
 /// Continues to measure the finding at `path` if its rate is vague. The fix will replace the only program that has the
 /// failure, and without a rate no number of runs could verify it.
@@ -25,8 +22,7 @@ pub(crate) fn measure_rare_finding(
     let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
     let rate = stored_rate(&finding, path);
     if rate.is_vague() {
-        let rate =
-            measure_further(&finding, rate, Reproduction::FEW_FAILURES, pool, MAX_MEASURED_IF_RARE, time)?;
+        let rate = measure_if_rare(&finding, rate, pool, time)?;
         write_atomically(path, &finding.text_with_rate(rate)?)?;
     }
     Ok(())

@@ -13,15 +13,15 @@ use super::failure::{CorpusFinding, FailedRun};
 use super::progress::TestProgress;
 use super::{Settings, profile, registry, story_name};
 use crate::campaign::{
-    Campaign, CampaignEvent, CampaignPlan, FixRecord, FixStatus, KnownFailures, Pool, SavedRun,
-    continue_past_known, cores, stored_rate, verify_kept,
+    Campaign, CampaignEvent, CampaignPlan, FixRecord, KnownFailures, Pool, SavedRun, continue_past_known,
+    cores, stored_rate, verify_kept,
 };
 use crate::outcome::RunResult;
 use crate::report;
 use crate::run::Catalog;
 use crate::story::Story;
 use crate::support::ci_log::inert;
-use crate::support::{CommandError, Stopwatch, print_note, printable, shell_word};
+use crate::support::{CommandError, Stopwatch, print_note, printable};
 use crate::testing::seeds::{Seeds, is_replay};
 use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 
@@ -125,22 +125,15 @@ fn try_similar_runs(
     let mut record = FixRecord::read(finding, path, &Catalog::default());
     let earlier_rate = |_: &Pool| Ok(stored_rate(finding, path));
     let status = verify_kept(finding, &mut record, earlier_rate, pool, &|text| progress.note(text))?;
-    let line = format!("{}: {status}", path.display());
-    match status {
-        _ if status.is_fixed() => println!("{line}"),
-        FixStatus::Undecided { passed: 1.., needed: Some(_) } => {
-            return Ok(TestResult::Undecided(format!("{line}; run the test again to continue")));
-        }
-        _ if status.lacks_evidence() => return Ok(TestResult::Undecided(line)),
-        FixStatus::Undecided { .. } => print_note(format!(
-            "{line}. This does not fail the test, but the fix is not verified; `{}` accepts it if that many runs pass",
-            report::command(&format!("replay {} --tries 1000", shell_word(&path.to_string_lossy())))
-        )),
-        _ => print_note(line),
+    let line = status.in_corpus(path, report::command);
+    if status.is_fixed() {
+        println!("{line}");
+        return Ok(TestResult::Holds);
     }
     let Some(failed @ SavedRun { expected: Some(outcome), .. }) = status.finding() else {
-        return Ok(TestResult::Holds);
+        return Ok(TestResult::Undecided(line));
     };
+    print_note(line);
     Ok(TestResult::Fails(Box::new(FailedRun {
         request: failed.request(),
         outcome: outcome.clone(),
