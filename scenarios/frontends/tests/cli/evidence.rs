@@ -77,7 +77,7 @@ fn a_pipe_hides_no_failed_assertion() {
         return;
     }
     for hidden in
-        ["AUDIT | tee log", "AUDIT 2>&1 | tail -n 0", "timeout 9 AUDIT 2>&1 | cat", "(AUDIT || exit 2) | cat"]
+        ["AUDIT | tee log", "AUDIT 2>&1 | wc -l", "timeout 9 AUDIT 2>&1 | cat", "(AUDIT || exit 2) | cat"]
     {
         let Some(ran) = run(TEST, &script(hidden)) else { return };
         ran.code(1).stdout("AssertionError: no balance");

@@ -35,7 +35,7 @@ fn no_buffer_hides_a_line() {
         int main(int count, char **words) { printf(\"%s\\n\", words[1]); pause(); }";
     const CPP: &str = "#include <iostream>\n#include <unistd.h>\n\
         int main(int, char **words) { std::ios::sync_with_stdio(false); std::cout << words[1] << '\\n'; pause(); }";
-    let toml = "[[node]]\nname = 'db'\nrun = 'sh c.sh'\n[[invariant]]\nline = 'CORRUPT'\nnever = true";
+    let toml = "[[node]]\nname = 'db'\nrun = 'sh c.sh'\nfiles = ['cc', 'c++']\n[[invariant]]\nline = 'CORRUPT'\nnever = true";
     let Some(folder) =
         story(toml, "").filter(|_| is_installed("/usr/bin/perl") && is_installed("/usr/bin/c++"))
     else {
