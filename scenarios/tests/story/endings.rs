@@ -189,8 +189,7 @@ async fn a_wrong_name_is_no_pass(stage: Stage) {
 }
 
 #[story(seeds = 1)]
-#[ignore = "another test runs it"]
-#[should_panic]
+#[should_panic(expected = "No such file")]
 async fn a_server_that_never_starts_is_no_pass(stage: Stage) {
     visit(stage, without_settings, "server:80").await;
 }
@@ -258,7 +257,6 @@ fn a_test_without_a_verdict_says_why_and_is_no_expected_failure() {
         ("endings::a_server_must_answer_after_the_storm", "no client got a reply after the storm"),
         ("endings::a_server_on_loopback_is_no_pass", "the port is bound to another address"),
         ("endings::a_wrong_name_is_no_pass", "visitor looked for 'sever'"),
-        ("endings::a_server_that_never_starts_is_no_pass", "No such file"),
         ("endings::one_lasting_outage_is_enough", "all reads or all writes after the storm have failed"),
         ("endings::every_replica_must_come_back", "c no longer listens"),
         ("endings::most_runs_must_test_something", "no operation returned"),
