@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::mask::Masking;
-use super::{Failure, FailureSignature, Tolerance, ViolationKind, code_site};
 
 /// The parts of a failure's key that its signature lacks. Stored failures may have none.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -65,138 +64,12 @@ impl FailureDetails {
 
     /// Returns whether a failure with the details `later` can be this one in another build. What only one of them knows
     /// is no difference, and an edit moves sites and replaces children.
-    pub(super) fn agree_with(&self, later: &Self, tolerance: Tolerance) -> bool {
+    pub(super) fn agree_with(&self, later: &Self, compares_output: bool) -> bool {
         let agree =
             |own: &Option<String>, other: &Option<String>| own.is_none() || other.is_none() || own == other;
         agree(&self.code, &later.code)
             && agree(&self.name, &later.name)
             && agree(&self.fault, &later.fault)
-            && (tolerance == Tolerance::RealKernel
-                || self.output.is_empty()
-                || self.masked_output() == later.masked_output())
-    }
-}
-
-impl Failure {
-    /// Returns the place in the source code that identifies this failure, or the places of a deadlock.
-    pub(super) fn place(&self) -> Option<&str> {
-        match &self.identity {
-            FailureSignature::Check { violation, .. } => violation.place.as_deref(),
-            other => other.origin()?.place.as_deref(),
-        }
-    }
-
-    /// Looks up the failure's place in the source code.
-    pub(crate) fn with_code(mut self) -> Failure {
-        let Some(places) = self.place() else { return self };
-        // The waits of a deadlock are ordered by their lines, and one in a dependency also names its caller.
-        let parts = places.split("; ").map(|wait| wait.rsplit(", called from ").next().unwrap_or(wait));
-        let names: Option<BTreeSet<_>> = parts.map(code_site::name).collect();
-        self.details.code = names.map(|names| Vec::from_iter(names).join("; "));
-        self
-    }
-
-    /// Adds the output of a program to the failure of its exit, unless a stack or the message already says as much.
-    pub(crate) fn with_output(mut self, lines: &[String]) -> Failure {
-        let FailureSignature::Exit { origin, .. } = &self.identity else { return self };
-        let mut seen = BTreeSet::new();
-        let mut lines = lines.to_vec();
-        lines.retain(|line| seen.insert(Masking::OUTPUT.message(line)));
-        let message = origin.message.iter().chain(&origin.last_line);
-        let message: BTreeSet<_> = message.map(|text| Masking::MESSAGE.message(text)).collect();
-        if origin.frames.is_empty() && seen != message {
-            self.details.output = lines;
-        }
-        self
-    }
-
-    /// Adds the fault of a sweep. What is wrong with a history is told by the fate of its writes instead.
-    pub(crate) fn add_fault(&mut self, fault: Option<&SweptFault>) {
-        if let Some(SweptFault { kind, site }) = fault
-            && self.is_of_system()
-            && !self.violation.is_of_history()
-        {
-            let is_hang = matches!(self.identity, FailureSignature::Check { .. })
-                && matches!(self.violation.kind(), ViolationKind::Deadlock | ViolationKind::Converges);
-            self.details.site = (self.is_silent() || is_hang).then(|| site.clone());
-            self.details.fault = Some(kind.clone());
-        }
-    }
-
-    /// Returns whether a program has ended without a message or a stack.
-    pub(crate) fn is_silent(&self) -> bool {
-        matches!(&self.identity, FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. }
-            if origin.is_empty() && self.details.output.is_empty())
-    }
-
-    /// Returns whether this is a panic within the standard library, and the function that has called that is unknown.
-    pub(crate) fn lacks_caller(&self) -> bool {
-        self.violation.kind() == ViolationKind::Panic
-            && self.details.code.is_none()
-            && self.place().is_some_and(code_site::is_in_std)
-    }
-
-    /// Says how the user can get a better id, if this one is not both narrow and stable.
-    pub(crate) fn advice_on_id(&self) -> Option<String> {
-        if self.is_silent() && matches!(self.identity, FailureSignature::Exit { .. }) {
-            return Some(
-                "it printed no reason: to tell bugs apart, print one, as in `echo 'the file is empty' >&2`"
-                    .into(),
-            );
-        }
-        let place = self.place().filter(|_| self.details.code.is_none());
-        let place = place.filter(|place| {
-            self.violation.kind() != ViolationKind::Deadlock && !code_site::is_in_std(place)
-        })?;
-        Some(format!(
-            "the source of {} was not found, so the id changes with the line",
-            code_site::file_of(place)
-        ))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use super::*;
-    use crate::outcome::RunResult;
-
-    /// Reads the result of a check that has exited with 1 and no error message.
-    fn stored(details: &Value) -> RunResult {
-        let identity = json!({"kind": "exit", "role": "the check", "code": 1});
-        let failure = json!({"verdict": "safety_violated", "identity": identity, "details": details});
-        let fall = json!({"oracle": "claim", "claim": "the check exits with 0", "witness": ""});
-        let run = json!({
-            "story": "exec", "seed": 1, "at_ns": 0, "verdict": "safety_violated", "fall": fall, "failures": [failure]
-        });
-        serde_json::from_value(run).unwrap()
-    }
-
-    #[test]
-    fn a_stored_failure_without_details_recurs_but_its_id_accepts_nothing() {
-        let old = stored(&json!({})).failures.remove(0);
-        let mut run = stored(&json!({"output": ["line 7 is torn"], "fault": "crashes"}));
-        let new = run.failures[0].clone();
-        assert_eq!(old.id(), "75c65995be");
-        assert_eq!(new.key(), "exit 1: the check; output: line # is torn; fault: crashes");
-        run.rules.known = [old.id()].into();
-        assert!(run.rules.continues_after(&new) && !run.rules.knows(&new));
-        run.rules.known = [new.id()].into();
-        assert!(run.has(&old, Tolerance::OtherBuild));
-    }
-
-    #[test]
-    fn another_fault_or_output_is_no_recurrence() {
-        let failure = stored(&json!({"output": ["line 7 is torn"], "fault": "crashes"})).failures.remove(0);
-        for (output, fault, recurs) in [
-            ("line 9 is torn", "crashes", true),
-            ("line 7 is lost", "crashes", false),
-            ("line 7 is torn", "full-disks", false),
-        ] {
-            let later = stored(&json!({"output": [output], "fault": fault}));
-            assert_eq!(later.has(&failure, Tolerance::SameBuild), recurs);
-            assert_eq!(later.has(&failure, Tolerance::OtherBuild), recurs);
-        }
+            && (!compares_output || self.output.is_empty() || self.masked_output() == later.masked_output())
     }
 }

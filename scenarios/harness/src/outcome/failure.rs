@@ -176,7 +176,7 @@ impl Failure {
         }
         let key = self.identity.key();
         match (&self.identity, tolerance) {
-            _ if !self.details.agree_with(&later.details, tolerance) => false,
+            _ if !self.details.agree_with(&later.details, tolerance != Tolerance::RealKernel) => false,
             // Findings up to format 3 have no signatures, so they also take this branch.
             (FailureSignature::Check { .. }, _) => {
                 key == later.identity.key()

@@ -11,6 +11,7 @@ mod exercised;
 mod experiment;
 mod failure;
 mod health;
+mod identify;
 mod kind;
 mod lineage;
 mod load_sample;

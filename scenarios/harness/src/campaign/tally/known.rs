@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::failures::FailureReport;
 use crate::campaign::{FailureRate, StoryTally};
 use crate::outcome::{Failure, ID_LENGTH, Remark, RunOptions, names_story_file};
 use crate::story::Story;
@@ -97,8 +96,7 @@ impl KnownFailures {
     pub(crate) fn replacements(&self, tally: &StoryTally) -> Vec<String> {
         let mut messages = Vec::new();
         for entry @ KnownFailure { place, id, story, reason, .. } in self.of_story(&tally.story) {
-            messages.extend(self.successors(entry, tally).iter().map(|new| {
-                let (new, failed) = (new.failure.id(), new.runs.map_or(0, |group| group.count));
+            messages.extend(self.successors(entry, tally).into_iter().map(|(new, failed)| {
                 let line = match entry.rate {
                     _ if place == story => format!("known = [\"{new}\"]"),
                     Some(_) if failed > 0 => format!("{new} {} {story}: {reason}", FailureRate { failed, runs: tally.runs }),
@@ -110,11 +108,12 @@ impl KnownFailures {
         messages
     }
 
-    /// Returns the unlisted failures that have the id of an entry as a former one.
-    fn successors<'a>(&self, entry: &KnownFailure, tally: &'a StoryTally) -> Vec<FailureReport<'a>> {
+    /// Returns the id and the number of runs of each unlisted failure that has an entry's id as a former one.
+    fn successors(&self, entry: &KnownFailure, tally: &StoryTally) -> Vec<(String, u64)> {
         let unlisted =
             tally.failure_reports().filter(|report| self.entry(report.failure, &tally.story).is_none());
-        unlisted.filter(|report| report.failure.former_ids().any(|id| id == entry.id)).collect()
+        let alike = unlisted.filter(|report| report.failure.former_ids().any(|id| id == entry.id));
+        alike.map(|report| (report.failure.id(), report.runs.map_or(0, |group| group.count))).collect()
     }
 }
 
