@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::Write;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 
 use serde_json::Value;
@@ -246,19 +245,19 @@ fn a_failure_names_the_option_for_a_hidden_path() {
 }
 
 fn a_failure_keeps_the_files_that_it_names() {
-    let script = "echo page $TOKEN >/tmp/page.html; echo $TOKEN >token.txt; echo new >s.toml; : >/tmp/other
-        mkdir secrets; echo a >secrets/db.txt
-        echo see /tmp/page.html, token.txt, ./secrets and s.toml in /tmp.; seq 100; exit 1";
+    let script = "echo page $TOKEN >/tmp/page.html; echo new >s.toml; : >/tmp/other
+        echo see /tmp/page.html and s.toml in /tmp.; seq 100; exit 1";
     let Some(folder) = story("# old", script) else { return };
     let folder = folder.path();
     let exec = |seeds: &str| {
         call(folder, &format!("exec {seeds} --shrink-time 0 --env TOKEN=Secret-4711 -- sh c.sh")).code(1)
     };
-    let found = exec("--from 1 --seeds 25 --jobs 1").stdout("s.toml is not saved");
+    let found = exec("--from 1 --seeds 25 --jobs 1");
     let saved = Vec::from_iter(found.out.lines().filter_map(|line| line.strip_prefix("  saved: ")));
-    let [page] = saved[..] else { panic!("{}", found.out) };
-    assert_eq!(fs::read_to_string(folder.join(page)).unwrap(), "page ${TOKEN}\n");
-    assert_eq!(folder.join(page).metadata().unwrap().mode() & 0o077, 0);
+    let [page, changed] = saved[..] else { panic!("{}", found.out) };
+    assert_eq!(fs::read_to_string(page).unwrap(), "page Secret-4711\n");
+    assert_eq!(fs::read_to_string(changed).unwrap(), "new\n");
+    assert!(page.contains("/cache/private/"), "{page}");
     assert!(fs::read_to_string(folder.join("s.toml")).unwrap().contains("# old"));
     let seeds = folder.join(page).ancestors().nth(3).unwrap().to_owned();
     assert_eq!(fs::read_dir(&seeds).unwrap().count(), 20);

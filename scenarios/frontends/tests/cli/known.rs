@@ -162,7 +162,9 @@ fn the_corpus_is_never_excused_and_never_silent() {
         assert!(xml.contains(&format!("<skipped message=\"{why}")) && xml.contains("bug.json"), "{xml}");
         call(folder, "merge r.json").code(code).stdout(&line);
     };
-    skips("s.toml", "undecided", 0);
+    // Without its recorded programs, the finding cannot be measured.
+    fs::remove_dir_all(folder.join("corpus/stormglass-inputs")).unwrap();
+    skips("s.toml", "undecided", 3);
     fs::rename(folder.join("s.toml"), folder.join("renamed.toml")).unwrap();
     skips("renamed.toml", "not run", 3);
 }

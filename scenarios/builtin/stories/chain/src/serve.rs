@@ -49,6 +49,7 @@ impl Execute for Master {
         let Master { place, servers } = self;
         let mark =
             format!("The master of `stormglass serve chain` keeps the chain here.\nServers: {servers}\n");
+        print_warnings();
         place.run("chain", &mark, |address, directory| {
             admission::run_master(master::Config { address, directory, servers, ..Default::default() })
         })
