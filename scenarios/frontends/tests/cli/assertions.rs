@@ -170,6 +170,7 @@ fn stdio_is_heard_without_a_flush() {
 }
 
 /// The shipped library discards all messages. A program may load it or be linked against it, and may have no free fd.
+/// It keeps all its other symbols, whichever hash table it has.
 fn the_library_of_the_sdks_is_replaced() {
     let source = format!(
         r#"#include <dlfcn.h>
@@ -177,8 +178,11 @@ fn the_library_of_the_sdks_is_replaced() {
         #include <sys/resource.h>
         unsigned long fuzz_get_random(void);
         void __sanitizer_cov_pcs_init(void);
+        extern int variable;
+        int *of_a_later_version(void);
         int main(int count, char **arguments) {{
             __sanitizer_cov_pcs_init();
+            if (*of_a_later_version() != 7 || of_a_later_version() != &variable) return 0;
             void *library = count > 1 ? dlopen(arguments[1], RTLD_NOW) : dlopen(0, RTLD_NOW);
             void (*send)(const char *, size_t) = dlsym(library, "fuzz_json_data");
             if (fuzz_get_random() == fuzz_get_random()) return 0;
@@ -188,7 +192,8 @@ fn the_library_of_the_sdks_is_replaced() {
         }}"#,
         message("Always", Some(false))
     );
-    let stub = "void __sanitizer_cov_pcs_init(void) {} void fuzz_json_data(void) {} unsigned long fuzz_get_random(void) { return 4; }";
+    let stub = "void __sanitizer_cov_pcs_init(void) {} void fuzz_json_data(void) {} unsigned long fuzz_get_random(void) { return 4; }
+        int variable = 7; int *of_a_later_version(void) { return &variable; }";
     let Some(folder) = story("", "") else { return };
     let folder = folder.path();
     fs::write(folder.join("main.c"), source).unwrap();
@@ -206,6 +211,9 @@ fn the_library_of_the_sdks_is_replaced() {
         fs::write(folder.join("s.toml"), toml).unwrap();
         call(folder, "run s.toml --seed 1").code(1).stdout("\"it is so\" is false on a");
     }
+    call(folder, "exec --seed 1 -- ./a.out").code(1).stderr("it is so");
+    let older = "-shared -fPIC -Wl,--hash-style=sysv -o libvoidstar.so stub.c";
+    finish(Command::new("cc").args(older.split(' ')).current_dir(folder)).code(0);
     call(folder, "exec --seed 1 -- ./a.out").code(1).stderr("it is so");
 }
 

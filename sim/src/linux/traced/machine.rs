@@ -175,7 +175,7 @@ impl Machine {
         program
             .on_report
             .iter()
-            .try_for_each(|reader| kernel.provide_reports(reader, super::sdk_library::file))?;
+            .try_for_each(|reader| kernel.provide_reports(reader, super::sdk_library::redirect))?;
         let machine = Rc::new(Machine {
             node,
             handle: handle.clone(),

@@ -112,8 +112,8 @@ impl Caller<'_> {
             ensure(place.is_directory() || !flags.has(libc::O_DIRECTORY), libc::ENOTDIR)?;
             if flags.has(UNNAMED) {
                 self.open_temporary(&place, flags, mode)?
-            } else if let Some(library) = self.kernel.files.open_sdk_library(&path, &place, flags) {
-                library?
+            } else if let Some(library) = self.open_sdk_library(&path, &place, flags).await? {
+                library
             } else {
                 self.open_existing(place, flags, mode).await?
             }

@@ -13,6 +13,7 @@ use super::{Files, PseudoFile};
 use crate::engine::with_world;
 use crate::guard;
 use crate::linux::kernel::abi::Flags;
+use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::Result;
 use crate::linux::kernel::file::{File, Kind};
 use crate::linux::kernel::{Kernel, running_node};
@@ -25,14 +26,16 @@ const SDK_LIBRARY: &str = "libvoidstar.so";
 /// The two ways in which a node's programs send reports.
 pub(super) struct Reports {
     reader: ReportReader,
-    /// Returns the content that replaces that of [`SDK_LIBRARY`].
-    sdk_library: fn() -> Vec<u8>,
+    redirect: Redirect,
 }
+
+/// Returns the content that replaces that of [`SDK_LIBRARY`], unless that is no library.
+type Redirect = fn(&[u8]) -> Option<Vec<u8>>;
 
 impl Kernel {
     /// Gives the running node the file, in a directory of its disk.
-    pub(crate) fn provide_reports(&self, reader: &ReportReader, sdk_library: fn() -> Vec<u8>) -> Result<()> {
-        self.files.reports.get_or_init(|| Reports { reader: reader.clone(), sdk_library });
+    pub(crate) fn provide_reports(&self, reader: &ReportReader, redirect: Redirect) -> Result<()> {
+        self.files.reports.get_or_init(|| Reports { reader: reader.clone(), redirect });
         self.files.provide_shared(parent(REPORTS), Volume::Root).map(drop)
     }
 }
@@ -51,23 +54,6 @@ impl Files {
         })
     }
 
-    /// Opens the simulator's own library instead of `place`, if `path` asks for [`SDK_LIBRARY`] in any directory.
-    pub(super) fn open_sdk_library(
-        self: &Rc<Self>,
-        path: &str,
-        place: &Place,
-        flags: Flags,
-    ) -> Option<Result<Rc<File>>> {
-        let is_library = basename(path) == SDK_LIBRARY && place.status.is_regular() && !changes(flags);
-        if !is_library {
-            return None;
-        }
-        let bytes = (self.reports.get()?.sdk_library)();
-        let status = Status { size: bytes.len() as u64, ..place.status };
-        let file = LowerFile { origin: place.path.as_str().into(), status, content: Content::Bytes(bytes) };
-        Some(InodeFile::open(self, &place.path, Backing::Lower(Rc::new(file)), status_flags(flags)))
-    }
-
     pub(super) fn open_reports(&self, place: &Place, reader: &ReportReader, flags: i32) -> Rc<File> {
         // Each start of a node counts from 0 again.
         let starts = with_world(|world| world.nodes[running_node().index()].starts);
@@ -75,6 +61,31 @@ impl Files {
         // The Antithesis C++ SDK never flushes by itself.
         let status = place.status.like_terminal();
         PseudoFile::open(Place { entry, status, ..place.clone() }, flags)
+    }
+}
+
+impl Caller<'_> {
+    /// Opens a changed copy of `place`, if `path` asks for [`SDK_LIBRARY`] in any directory.
+    pub(super) async fn open_sdk_library(
+        &self,
+        path: &str,
+        place: &Place,
+        flags: Flags,
+    ) -> Result<Option<Rc<File>>> {
+        let files = &self.kernel.files;
+        let is_library = basename(path) == SDK_LIBRARY
+            && place.is_in_overlay()
+            && place.status.is_regular()
+            && !changes(flags);
+        let Some(reports) = files.reports.get().filter(|_| is_library) else { return Ok(None) };
+        let reading = Flags(libc::O_RDONLY);
+        let stub = self.open_inode(place, reading).await?;
+        let Kind::Inode(stub) = &stub.kind else { return Ok(None) };
+        let stub = stub.read(reading, Some(0), place.status.size as usize).await?;
+        let Some(bytes) = (reports.redirect)(&stub) else { return Ok(None) };
+        let status = Status { size: bytes.len() as u64, ..place.status };
+        let file = LowerFile { origin: place.path.as_str().into(), status, content: Content::Bytes(bytes) };
+        InodeFile::open(files, &place.path, Backing::Lower(Rc::new(file)), status_flags(flags)).map(Some)
     }
 }
 

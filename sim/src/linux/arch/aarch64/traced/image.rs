@@ -65,11 +65,12 @@ pub(crate) use vdso_code;
 macro_rules! sdk_library_code {
     () => {
         concat!(
-            "mov x0, 0; ret\n",
-            ".org 2b + {GET_RANDOM}\n",
+            // This is `bti c`, without which no call may arrive in a library that was built with branch protection.
+            "hint 34\n",
             "sub sp, sp, 16; mov x0, sp; mov x1, 8; mov x2, 0; mov x8, {getrandom}; svc 1\n",
             "ldr x0, [sp], 16; ret\n",
             ".org 2b + {SEND_MESSAGE}\n",
+            "hint 34\n",
             "mov x9, x0; mov x10, x1; adr x1, 9f + 1; ldr w2, 8f; mov x8, {openat}; svc 1\n",
             // If the file cannot be opened, the message goes to stderr, where it is collected too.
             "mov x11, x0; mov x12, 2; cmp x0, 0; csel x12, x0, x12, ge\n",

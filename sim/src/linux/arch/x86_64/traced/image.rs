@@ -65,8 +65,6 @@ pub(crate) use vdso_code;
 macro_rules! sdk_library_code {
     () => {
         concat!(
-            "xor eax, eax; ret\n",
-            ".org 2b + {GET_RANDOM}\n",
             "push rax; mov rdi, rsp; mov esi, 8; xor edx, edx; mov eax, {getrandom}; syscall; pop rax; ret\n",
             ".org 2b + {SEND_MESSAGE}\n",
             "mov r8, rdi; mov r9, rsi; lea rsi, [rip + 9f + 1]; mov edx, {flags}; mov eax, {openat}; syscall\n",
