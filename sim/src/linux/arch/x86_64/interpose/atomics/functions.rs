@@ -41,9 +41,12 @@ const EXEMPT: [&str; 16] = [
 
 /// The beginnings of the paths of functions that only keep books. They make nine in ten operations of a server, and switches
 /// there would take the place of those between the program's own operations.
-const BOOKKEEPING: [&str; 15] = [
-    "alloc::sync::Arc<T,A> as core::clone::Clone",
-    "alloc::sync::Weak<T,A> as core::ops::drop::Drop",
+const BOOKKEEPING: [&str; 17] = [
+    // Newer versions of Rust define the two types in `rcs::arc`.
+    "alloc::rcs::arc::Arc as core::clone::Clone",
+    "alloc::rcs::arc::Weak as core::ops::drop::Drop",
+    "alloc::sync::Arc as core::clone::Clone",
+    "alloc::sync::Weak as core::ops::drop::Drop",
     "std::panicking::panic_count::",
     "std::sync::poison::Flag::",
     "tokio::runtime::blocking::pool::",
@@ -168,14 +171,25 @@ impl<'a> Functions<'a> {
     }
 }
 
-/// Returns the path of a Rust function. A method's path begins with its type in both manglings.
+/// Returns the path of a Rust function without generic arguments, which only the newer mangling spells out. A method's
+/// path begins with its type.
 fn path_of(symbol: &str) -> Option<String> {
-    Some(demangle::path(symbol)?.trim_start_matches(['<', '&']).replacen(">::", "::", 1))
+    let (mut path, mut depth) = (String::new(), 0_usize);
+    for part in demangle::path(symbol)?.trim_start_matches(['<', '&']).split_inclusive(['<', '>']) {
+        if depth == 0 {
+            path += part.strip_suffix("::<").unwrap_or(part.trim_end_matches(['<', '>']));
+        }
+        if part.ends_with('<') {
+            depth += 1;
+        } else if !part.ends_with("->") {
+            depth = depth.saturating_sub(1);
+        }
+    }
+    Some(path)
 }
 
 fn is_operation(path: &str) -> bool {
-    // The newer mangling ends with the generic arguments.
-    let name = path.split("::<").next().and_then(|path| path.rsplit("::").next()).unwrap_or_default();
+    let name = path.rsplit("::").next().unwrap_or_default();
     // In the newer mangling, the method of a program's own trait has a path that begins with the atomic type too.
     path.starts_with("core::sync::atomic::")
         && !path.contains(" as ")
@@ -239,5 +253,19 @@ mod tests {
         ] {
             assert_eq!(gets_points(symbol), expected, "{symbol}");
         }
+    }
+
+    #[test]
+    fn generic_arguments_do_not_decide_about_points() {
+        let clone = |arc, of| format!("_RNvXCs1_5allocI{arc}{of}ENtNtCs2_4core5clone5Clone5cloneCs3_4shop");
+        let (arc, moved) = ("NtNtCs1_5alloc4sync3Arc", "NtNtNtCs1_5alloc3rcs3arc3Arc");
+        // The types are `shop::block_cache::Page` and `fn() -> u64`.
+        let (page, function) = ("NtNtCs3_4shop11block_cache4Page", "FEy");
+        let legacy = "_ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone17hddc4f0085dc81648E";
+        for symbol in [&clone(arc, page), &clone(arc, function), &clone(moved, page), legacy] {
+            assert!(path_of(symbol).unwrap().ends_with("::Arc as core::clone::Clone::clone"), "{symbol}");
+            assert!(!gets_points(symbol), "{symbol}");
+        }
+        assert!(gets_points(&clone("NtCs3_4shop3Arc", page)));
     }
 }
