@@ -27,15 +27,16 @@ fn a_failure_is_reduced_explained_and_kept() {
         .has(FAILED, &["NOT LINEARIZABLE", "shrunk to: one power loss", "its directory was never synced"]);
     let page = fs::read_to_string(first.after("report:  file://")).unwrap();
     assert!(page.contains("power loss"));
+    assert!(!Path::new(first.after("report:  file://")).starts_with(std::env::temp_dir().join("stormglass")));
     let (file, _) = first.after("kept:").split_once(',').unwrap();
     let command = first.after("replay:");
-    assert!(command.ends_with(&format!("--test story -- stormglass replay {file}")), "{command}");
+    assert!(command.ends_with(&format!("--test story -- --stormglass replay {file}")), "{command}");
 
-    let again = test(&[]).has(FAILED, &[&format!("-- stormglass replay {file}")]);
+    let again = test(&[]).has(FAILED, &[&format!("-- --stormglass replay {file}")]);
     assert_eq!(again.after("NOT LINEARIZABLE"), first.after("NOT LINEARIZABLE"));
     let link = folder.path().join("link");
     std::os::unix::fs::symlink("trace", &link).unwrap();
-    run(folder.path(), &["stormglass", "replay", file, "--trace", "link"])
+    run(folder.path(), &["--stormglass", "replay", file, "--trace", "link"])
         .has(1, &[first.after("NOT LINEARIZABLE")]);
     assert!(link.is_symlink() && fs::read_to_string(link).unwrap().contains("power off"));
     let (seed, _) = first.after("fails with seed").split_once(',').unwrap();

@@ -148,7 +148,7 @@ fn a_failure_that_needs_no_preemption_shrinks_to_none() {
     let folder = tempfile::tempdir().unwrap();
     let failed =
         run(folder.path(), &["--ignored", "parallel::needs_no_preemption"]).has(101, &["a planted bug"]);
-    let finding = std::fs::read_to_string(folder.path().join(failed.after("-- stormglass replay "))).unwrap();
+    let finding = std::fs::read_to_string(folder.path().join(failed.after("--stormglass replay "))).unwrap();
     let finding: serde_json::Value = serde_json::from_str(&finding).unwrap();
     assert!(
         finding["overrides"]["calm_streams"].as_array().unwrap().contains(&"switches".into()),
@@ -175,7 +175,7 @@ fn a_race_shrinks_to_few_preemptions_and_replays() {
     let failed =
         run(folder.path(), &["--ignored", "parallel::drawn_workers"]).has(101, &["an update is lost"]);
     assert!(!failed.text.contains("needs a thread to stall"), "{}", failed.text);
-    let finding = failed.after("-- stormglass replay ");
+    let finding = failed.after("--stormglass replay ");
     run(folder.path(), &["stormglass", "replay", finding, "--trace", "trace.jsonl"])
         .has(1, &["an update is lost"]);
     let trace = std::fs::read_to_string(folder.path().join("trace.jsonl")).unwrap();

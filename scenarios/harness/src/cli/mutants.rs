@@ -21,6 +21,7 @@ use crate::campaign::mutants::{
 use crate::campaign::{RunRequest, Schedules, Shard, Workers, build};
 use crate::run::Catalog;
 use crate::story::Story;
+use crate::support::cargo_build::{CargoBuild, is_example, profile_folder};
 use crate::support::os::{self, FileId};
 use crate::support::test_program::TestProgram;
 use crate::support::{CommandError, CommandResult, FileKind, from_bytes, print_line, print_note};
@@ -195,19 +196,19 @@ impl MutantsCommand {
             return Err(CommandError::usage(os::needs_unix("`mutants`").to_string()));
         }
         let this = std::env::current_exe()?;
-        let (mut kind, mut profile) = origin(&this);
+        let of_build = CargoBuild::of_this_program().map(|build| build.folder);
+        let mut kind = if is_example(&this) { "example" } else { "bin" };
         let mut name = this.file_stem().unwrap_or_default().to_string_lossy();
         let test = TestProgram::current().map(TestProgram::target);
         if let Some(target) = &test {
             kind = target.kind;
             name = target.name.into();
-            // A test program is one level deeper, in the folder `deps`.
-            (_, profile) = this.parent().map(origin).unwrap_or_default();
         }
         let mut arguments: Vec<String> =
             self.features.iter().map(|names| format!("--features={names}")).collect();
         arguments.extend(self.no_default_features.then(|| "--no-default-features".to_owned()));
-        arguments.extend(profile.map(|name| format!("--profile={name}")));
+        let profile = of_build.as_deref().or(profile_folder(&this).filter(|_| test.is_none()));
+        arguments.extend(profile.and_then(profile_option));
         let folder = std::env::var_os("CARGO_MANIFEST_DIR")
             .map_or_else(std::env::current_dir, |folder| Ok(folder.into()))?;
         let request = json!({
@@ -221,8 +222,8 @@ impl MutantsCommand {
             "since": self.since,
         });
         // Look for the builder next to this program, as in a clone of Stormglass, and otherwise in `PATH`.
-        let near =
-            this.ancestors().skip(1).take(2).map(|folder| folder.join(BUILDER)).find(|file| file.is_file());
+        let folders = this.parent().into_iter().chain(profile);
+        let near = folders.map(|folder| folder.join(BUILDER)).find(|file| file.is_file());
         let mut command = Command::new(near.unwrap_or_else(|| BUILDER.into()));
         command.arg("build").arg(request.to_string()).stdin(Stdio::null()).stderr(Stdio::inherit());
         let output = command.output().map_err(|error| {
@@ -251,13 +252,10 @@ fn restore(path: &Path) -> io::Result<()> {
     std::fs::rename(copy, path)
 }
 
-/// Derives from a program's path its target kind (`example` or `bin`) and its profile, if not the default.
-fn origin(program: &Path) -> (&'static str, Option<String>) {
-    let folder =
-        |up: usize| program.ancestors().nth(up).and_then(Path::file_name).map(|name| name.to_string_lossy());
-    let is_example = folder(1).as_deref() == Some("examples");
-    let profile = folder(if is_example { 2 } else { 1 }).filter(|name| !matches!(&**name, "debug" | "bin"));
-    (if is_example { "example" } else { "bin" }, profile.map(|name| name.into_owned()))
+/// Returns the option for the profile that has this folder, unless that is the default. An installed program is in `bin`.
+fn profile_option(folder: &Path) -> Option<String> {
+    let name = folder.file_name()?.to_str().filter(|name| !matches!(*name, "debug" | "bin"))?;
+    Some(format!("--profile={name}"))
 }
 
 #[cfg(test)]
@@ -266,9 +264,9 @@ mod tests {
 
     #[test]
     fn a_program_is_built_as_it_was_before() {
-        let origin = |path: &str| origin(Path::new(path));
-        assert_eq!(origin("/a/target/debug/examples/stories"), ("example", None));
-        assert_eq!(origin("/a/target/release/stormglass"), ("bin", Some("release".into())));
-        assert_eq!(origin("/u/.cargo/bin/stormglass"), ("bin", None));
+        let option = |path: &str| profile_option(profile_folder(Path::new(path)).unwrap());
+        assert_eq!(option("/a/target/debug/examples/stories"), None);
+        assert_eq!(option("/a/target/release/stormglass").unwrap(), "--profile=release");
+        assert_eq!(option("/u/.cargo/bin/stormglass"), None);
     }
 }

@@ -2,11 +2,13 @@
 //! `replay`, must repeat them: a story may exist only with a feature, and
 //! the preemption points of a seed depend on how the program was optimised.
 //!
-//! Cargo tells a program neither its features nor its profile. They are in the *fingerprint*, the record from which
-//! cargo decides whether to build it again, so it does not matter whether cargo, nextest or the user has started it.
+//! Cargo has no variable that tells a program its features or its profile, and no command that does so without building.
+//! They are in the *fingerprint*, the record from which cargo decides whether to build it again. That is private to cargo,
+//! so only this file knows where it is, and callers must work without it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::{env, fs};
 
 use serde::Deserialize;
@@ -18,6 +20,8 @@ pub(crate) struct CargoBuild {
     pub(crate) package: Option<String>,
     /// The options for its profile, target and features, each after a space.
     pub(crate) options: String,
+    /// The folder of its profile, such as `target/debug`.
+    pub(crate) folder: PathBuf,
 }
 
 #[derive(Deserialize)]
@@ -30,13 +34,9 @@ struct Fingerprint {
 }
 
 impl CargoBuild {
-    pub(crate) fn of_this_program() -> Self {
-        // Without a fingerprint, as in an archive of nextest, the profile can only be guessed.
-        let guess = || Self {
-            options: if cfg!(debug_assertions) { "" } else { " --release" }.to_owned(),
-            ..Self::default()
-        };
-        env::current_exe().ok().and_then(|program| Self::of(&program)).unwrap_or_else(guess)
+    /// Returns `None` without a fingerprint, as in an archive of nextest.
+    pub(crate) fn of_this_program() -> Option<Self> {
+        Self::of(&env::current_exe().ok()?)
     }
 
     /// Returns `-p` if it is needed, and the other options.
@@ -45,12 +45,7 @@ impl CargoBuild {
     }
 
     fn of(program: &Path) -> Option<Self> {
-        // A program is compiled as `[TARGET/]PROFILE/deps/NAME-HASH`, and has `PROFILE/.fingerprint/PACKAGE-HASH`.
-        let profile =
-            program.ancestors().skip(1).take(2).find(|folder| folder.join(".fingerprint").is_dir())?;
-        let suffix = format!("-{}", build_hash(program, profile)?);
-        let folder = entries(&profile.join(".fingerprint")).find(|folder| name(folder).ends_with(&suffix))?;
-        let package = name(&folder).strip_suffix(&suffix)?;
+        let FingerprintPlace { profile, package, folder } = FingerprintPlace::of(program)?;
         let file = entries(&folder).find(|file| file.extension().is_some_and(|ending| ending == "json"))?;
         let fingerprint: Fingerprint = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
 
@@ -61,7 +56,7 @@ impl CargoBuild {
         let manifest: String = manifest.collect();
         let is_root = source.is_none_or(|source| source.join("Cargo.lock").exists());
 
-        let mut options = match name(profile) {
+        let mut options = match name(&profile) {
             "debug" => String::new(),
             "release" => " --release".to_owned(),
             other => format!(" --profile {other}"),
@@ -73,25 +68,83 @@ impl CargoBuild {
         let (enabled, declared) = (list(&fingerprint.features)?, list(&fingerprint.declared_features)?);
         options += &feature_options(&enabled, &declared, &manifest);
         let needs_package = !is_root || manifest.contains("default-members");
-        Some(Self { package: needs_package.then(|| package.to_owned()), options })
+        Some(Self { package: needs_package.then_some(package), options, folder: profile })
     }
 }
 
-/// Returns the hash by which cargo tells the builds of a program apart.
-fn build_hash(program: &Path, profile: &Path) -> Option<String> {
-    let hash = |file: &Path| {
-        let (_, hash) = file.file_stem()?.to_str()?.rsplit_once('-')?;
-        (hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then(|| hash.to_owned())
-    };
-    // `cargo run` starts a link or a copy, whose name lacks the hash.
+/// The place of a program's fingerprint.
+struct FingerprintPlace {
+    /// The folder `[TARGET/]PROFILE`.
+    profile: PathBuf,
+    package: String,
+    folder: PathBuf,
+}
+
+impl FingerprintPlace {
+    fn of(program: &Path) -> Option<FingerprintPlace> {
+        let of_built = |file: &Path| Self::in_own_folder(file).or_else(|| Self::in_shared_folder(file));
+        of_built(program).or_else(|| of_built(&original_of(program)?))
+    }
+
+    /// Since Rust 1.100, `PROFILE/build/PACKAGE/HASH` has a program in `out`, and its record in `fingerprint`.
+    fn in_own_folder(program: &Path) -> Option<FingerprintPlace> {
+        let unit = program.ancestors().nth(2)?;
+        let folder = Some(unit.join("fingerprint")).filter(|folder| folder.is_dir())?;
+        let package = name(unit.parent()?).to_owned();
+        Some(FingerprintPlace { profile: unit.ancestors().nth(3)?.to_owned(), package, folder })
+    }
+
+    /// Before that, a program is `PROFILE/deps/NAME-HASH`, and its record `PROFILE/.fingerprint/PACKAGE-HASH`.
+    fn in_shared_folder(program: &Path) -> Option<FingerprintPlace> {
+        let (_, hash) = program.file_stem()?.to_str()?.rsplit_once('-')?;
+        let (profile, suffix) = (program.ancestors().nth(2)?, format!("-{hash}"));
+        let folder = entries(&profile.join(".fingerprint")).find(|folder| name(folder).ends_with(&suffix))?;
+        let package = name(&folder).strip_suffix(&suffix)?.to_owned();
+        Some(FingerprintPlace { profile: profile.to_owned(), package, folder })
+    }
+}
+
+/// `cargo run` starts a link or a copy, `PROFILE/NAME` or `PROFILE/examples/NAME`. Returns the file that rustc has written.
+fn original_of(program: &Path) -> Option<PathBuf> {
     let stamp = |file: &Path| fs::metadata(file).ok().map(|file| (file.len(), file.modified().ok()));
-    hash(program).or_else(|| {
-        let (own, prefix) = (stamp(program), program.file_stem()?.to_str()?.replace('-', "_"));
-        let built = ["deps", "examples"].into_iter().flat_map(|folder| entries(&profile.join(folder)));
-        built
-            .filter(|file| name(file).starts_with(&prefix) && stamp(file) == own)
-            .find_map(|file| hash(&file))
-    })
+    let (own, prefix) = (stamp(program)?, program.file_stem()?.to_str()?.replace('-', "_"));
+    let profile = profile_folder(program)?;
+    let shared = ["deps", "examples"].into_iter().flat_map(|folder| entries(&profile.join(folder)));
+    let units = entries(&profile.join("build")).flat_map(|package| entries(&package));
+    let file_name = name(program).replace('-', "_");
+    let mut built = shared.chain(units.map(|unit| unit.join("out").join(&file_name)));
+    built.find(|file| file != program && name(file).starts_with(&prefix) && stamp(file) == Some(own))
+}
+
+/// Returns whether a program is in the folder where cargo is documented to put examples.
+pub(crate) fn is_example(program: &Path) -> bool {
+    program.parent().is_some_and(|folder| name(folder) == "examples")
+}
+
+/// Returns the folder of the profile, if the program is a binary or an example where cargo is documented to put it.
+pub(crate) fn profile_folder(program: &Path) -> Option<&Path> {
+    program.ancestors().nth(if is_example(program) { 2 } else { 1 })
+}
+
+/// Returns the target folder of the build to which this program belongs.
+pub(crate) fn target_folder() -> Option<PathBuf> {
+    #[derive(Deserialize)]
+    struct Metadata {
+        target_directory: PathBuf,
+        /// Where tests are built, which may be elsewhere since Rust 1.91.
+        build_directory: Option<PathBuf>,
+    }
+    let program = env::current_exe().ok()?;
+    let of_cargo = || {
+        let mut cargo = Command::new(env::var_os("CARGO")?);
+        cargo.args(["metadata", "--no-deps", "--offline", "--format-version=1"]).stdin(Stdio::null());
+        let output = cargo.current_dir(env::var_os("CARGO_MANIFEST_DIR")?).output().ok()?;
+        let Metadata { target_directory, build_directory } = serde_json::from_slice(&output.stdout).ok()?;
+        // Cargo does not know of an option such as `--target-dir` that the build had.
+        let built_in = fs::canonicalize(build_directory.as_ref().unwrap_or(&target_directory)).ok()?;
+        fs::canonicalize(&program).ok()?.starts_with(built_in).then_some(target_directory)
+    };
+    of_cargo().or_else(|| Some(FingerprintPlace::of(&program)?.profile.parent()?.to_owned()))
 }
 
 fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
@@ -161,26 +214,34 @@ mod tests {
     }
 
     #[test]
-    fn the_profile_and_the_target_follow_from_the_folder() {
-        let target = tempfile::tempdir().unwrap();
-        for (folder, kind, expected) in [
-            ("debug", 0, " --features sim"),
-            ("release", 0, " --release --features sim"),
-            ("some-triple/fast", 7, " --profile fast --target some-triple --features sim"),
-        ] {
-            let profile = target.path().join(folder);
-            let record = profile.join(".fingerprint/my-db-0123456789abcdef");
-            fs::create_dir_all(&record).unwrap();
-            fs::create_dir(profile.join("deps")).unwrap();
-            let list = r#"["sim"]"#;
-            let json =
-                serde_json::json!({ "features": list, "declared_features": list, "compile_kind": kind });
-            fs::write(record.join("bin-my-db.json"), json.to_string()).unwrap();
-            let [built, linked] = ["deps/my_db-0123456789abcdef", "my-db"].map(|path| profile.join(path));
-            fs::write(&built, "").unwrap();
-            fs::hard_link(&built, &linked).unwrap();
-            for program in [built, linked] {
-                assert_eq!(CargoBuild::of(&program).unwrap().all_options(), expected);
+    fn the_profile_and_the_target_follow_from_the_folder_in_both_layouts() {
+        let layouts = [
+            (".fingerprint/my-db-0123456789abcdef", "deps/my_db-0123456789abcdef", "my-db"),
+            (".fingerprint/my-db-0123456789abcdef", "examples/my_db-0123456789abcdef", "examples/my-db"),
+            ("build/my-db/0123/fingerprint", "build/my-db/0123/out/my_db", "my-db"),
+            ("build/my-db/0123/fingerprint", "build/my-db/0123/out/my_db", "examples/my-db"),
+        ];
+        for (record, built, linked) in layouts {
+            let target = tempfile::tempdir().unwrap();
+            for (folder, kind, expected) in [
+                ("debug", 0, " --features sim"),
+                ("release", 0, " --release --features sim"),
+                ("some-triple/fast", 7, " --profile fast --target some-triple --features sim"),
+            ] {
+                let profile = target.path().join(folder);
+                let [record, built, linked] = [record, built, linked].map(|path| profile.join(path));
+                for folder in [&record, built.parent().unwrap(), linked.parent().unwrap()] {
+                    fs::create_dir_all(folder).unwrap();
+                }
+                let list = r#"["sim"]"#;
+                let json =
+                    serde_json::json!({ "features": list, "declared_features": list, "compile_kind": kind });
+                fs::write(record.join("bin-my-db.json"), json.to_string()).unwrap();
+                fs::write(&built, "").unwrap();
+                fs::hard_link(&built, &linked).unwrap();
+                for program in [built, linked] {
+                    assert_eq!(CargoBuild::of(&program).unwrap().all_options(), expected, "{program:?}");
+                }
             }
         }
     }
@@ -190,7 +251,7 @@ mod tests {
     fn the_fingerprint_of_this_test_is_found() {
         let program = env::current_exe().unwrap();
         // A test that was built for another platform may have been copied there.
-        if program.ancestors().any(|folder| folder.join(".cargo-lock").exists()) {
+        if program.ancestors().any(|folder| folder.join(".rustc_info.json").exists()) {
             assert!(CargoBuild::of(&program).is_some());
         }
     }

@@ -10,6 +10,7 @@ use std::sync::OnceLock;
 
 use super::cargo_build::CargoBuild;
 use super::os::os_string;
+use super::shell_word;
 
 /// The environment variable that passes a Stormglass command's arguments to the test binary.
 const VARIABLE: &str = "STORMGLASS_COMMAND";
@@ -18,6 +19,10 @@ const ARGUMENT_SEPARATOR: u8 = 0x1f;
 
 /// The first argument of a test program that is to run a command.
 pub(crate) const KEYWORD: &str = "stormglass";
+
+/// The same as an option, which printed commands use. The test runner takes the plain word for a filter, and so passes
+/// if the build has no stories, but it rejects an unknown option.
+pub(crate) const OPTION: &str = "--stormglass";
 
 static CURRENT: OnceLock<&'static TestProgram> = OnceLock::new();
 
@@ -68,9 +73,19 @@ impl TestProgram {
         }
     }
 
-    /// Returns the command with which cargo runs this program.
-    pub(crate) fn cargo_test(&self) -> String {
-        self.cargo_test_of(CargoBuild::of_this_program())
+    /// Returns the command line with which cargo runs a command of this program.
+    pub(crate) fn command(&self, arguments: &str) -> String {
+        // A wrong guess does no harm, since the command fails without its story.
+        let build = CargoBuild::of_this_program().unwrap_or_else(|| CargoBuild {
+            options: if cfg!(debug_assertions) { "" } else { " --release" }.to_owned(),
+            ..CargoBuild::default()
+        });
+        format!("{} -- {OPTION} {arguments}", self.cargo_test_of(build))
+    }
+
+    /// Returns the command line that runs this test.
+    pub(crate) fn test_command(&self) -> String {
+        test_command(CargoBuild::of_this_program().map(|build| self.cargo_test_of(build)), Some(self.test()))
     }
 
     fn cargo_test_of(&self, mut build: CargoBuild) -> String {
@@ -98,6 +113,24 @@ impl TestProgram {
 /// preemption points, which change the run of a seed.
 pub(crate) const CARGO: &str =
     if option_env!("STORMGLASS_POINTS_FOLDER").is_some() { "stormglass cargo" } else { "cargo" };
+
+/// Returns the command line that runs one test of this program, or all of them.
+///
+/// The test runner passes if it finds no such test. Unless the `cargo_test` that builds this program is known, the line
+/// therefore names the program itself.
+pub(crate) fn test_command(cargo_test: Option<String>, test: Option<&str>) -> String {
+    let selection = test.map(|test| format!(" {test} --exact --include-ignored"));
+    match cargo_test {
+        Some(cargo) => cargo + &selection.map(|words| format!(" --{words}")).unwrap_or_default(),
+        None => spelled(&std::env::current_exe().unwrap_or_default()) + &selection.unwrap_or_default(),
+    }
+}
+
+/// Returns the path of a program as the first word of a command line.
+pub(crate) fn spelled(program: &Path) -> String {
+    let path = program.to_string_lossy();
+    if cfg!(windows) { path.into_owned() } else { shell_word(&path) }
+}
 
 /// Passes Stormglass arguments to `command`, which starts a build of this program, be it a test binary or not.
 pub(crate) fn pass_arguments(command: &mut Command, arguments: &[OsString]) {
@@ -128,5 +161,24 @@ mod tests {
         let in_workspace = command("two_words::a::x", "store/tests/two-words/a.rs", None, true);
         assert_eq!(in_workspace, "cargo test -p store --test two-words");
         assert_eq!(command("two_words::x", r"store\tests\two-words.rs", None, true), in_workspace);
+    }
+
+    /// This program has no stories, like one that was built without their feature.
+    #[test]
+    fn a_printed_command_fails_in_a_program_without_stories() {
+        let program =
+            TestProgram { path: "a::b", file: "", package: None, binary: None, is_integration: false };
+        let line = program.command("replay a/b:1");
+        let arguments = line.split(' ').skip_while(|word| *word != "--").skip(1);
+        let mut this = Command::new(std::env::current_exe().unwrap());
+        assert!(!this.args(arguments).arg("--exact").output().unwrap().status.success(), "{line}");
+    }
+
+    #[test]
+    fn a_test_of_an_unknown_build_is_run_without_cargo() {
+        let known = test_command(Some("cargo test --lib".into()), Some("a::b"));
+        assert_eq!(known, "cargo test --lib -- a::b --exact --include-ignored");
+        let program = spelled(&std::env::current_exe().unwrap());
+        assert_eq!(test_command(None, Some("a::b")), program + " a::b --exact --include-ignored");
     }
 }

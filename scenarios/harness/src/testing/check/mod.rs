@@ -25,7 +25,7 @@ use crate::runner::{Runner, TestHost};
 use crate::story::Story;
 use crate::support::cargo_build::CargoBuild;
 use crate::support::printable;
-use crate::support::test_program::CARGO;
+use crate::support::test_program::{CARGO, test_command};
 
 /// The environment variables that tell a re-executed test program which `check` call to run, and how.
 const CALL_VARIABLE: &str = "STORMGLASS_CHECK_CALL";
@@ -150,13 +150,15 @@ fn check_all(call: &CheckCall, mut progress: CheckProgress, host: TestHost<'_>) 
 }
 
 fn failure_message(outcome: &RunResult) -> String {
-    let command = |name| format!(" {CARGO} test{} {name}", CargoBuild::of_this_program().all_options());
+    let cargo = CargoBuild::of_this_program().map(|build| format!("{CARGO} test{}", build.all_options()));
     let thread = std::thread::current();
-    let name = thread.name().map_or_else(String::new, command);
+    // The name of another thread than a test's, such as `main` or `tokio-rt-worker`, would select no test.
+    let command =
+        test_command(cargo, thread.name().filter(|name| *name != "main" && !name.contains([' ', '-'])));
     let witness = printable(&outcome.violation().map(witness).unwrap_or_default().join("\n  "));
     let seed = outcome.seed;
     format!(
-        "seed {seed}: {}\n  {witness}\n  replay:  {SEED_VARIABLE}={seed}{name}    or Seeds::one({seed:#x})",
+        "seed {seed}: {}\n  {witness}\n  replay:  {SEED_VARIABLE}={seed} {command}    or Seeds::one({seed:#x})",
         headline(outcome)
     )
 }

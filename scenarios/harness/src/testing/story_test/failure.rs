@@ -38,7 +38,11 @@ impl FailedRun {
     pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
         // Shrinking may move the failure to another seed.
         let seed = self.request.seed;
-        let by_seed = format!("{SEED_VARIABLE}={seed} {} {}", test.program.cargo_test(), test.program.test());
+        // The commands do not know the stories that should panic.
+        let by_seed = match test.should_panic {
+            true => format!("{SEED_VARIABLE}={seed} {}", test.program.test_command()),
+            false => replay(&self.outcome.reference(), settings),
+        };
         let mut lines: Vec<_> =
             report::other_failures(&self.outcome).map(|title| format!("also: {title}")).collect();
         let has_wrong_setting = settings.native && self.outcome.lacks_isolation();
@@ -61,9 +65,7 @@ impl FailedRun {
 
     fn replay_of_file(&self, settings: &Settings) -> Option<String> {
         let kept = self.kept.as_ref().filter(|kept| kept.path.is_file())?;
-        let mut words = vec![format!("replay {}", shell_word(&kept.path.to_string_lossy()))];
-        words.extend(Workers::with(settings.limits).arguments());
-        Some(report::command(&words.join(" ")))
+        Some(replay(&shell_word(&kept.path.to_string_lossy()), settings))
     }
 
     /// Returns the line with the ids by which the setting `known` can accept the failures.
@@ -197,13 +199,14 @@ impl FailedRun {
     }
 }
 
+/// Returns the command that replays a run within the limits of its test.
+fn replay(run: &str, settings: &Settings) -> String {
+    let mut words = vec![format!("replay {run}")];
+    words.extend(Workers::with(settings.limits).arguments());
+    report::command(&words.join(" "))
+}
+
 /// Returns `stormglass` in Cargo's target folder, or in the temporary folder if the program is in none.
 fn report_folder() -> PathBuf {
-    let program = std::env::current_exe().unwrap_or_default();
-    let is_in_target = program.parent().is_some_and(|folder| folder.ends_with("deps"));
-    // A test program is at `TARGET/PROFILE/deps/NAME`.
-    match program.ancestors().nth(3) {
-        Some(target) if is_in_target => target.join("stormglass"),
-        _ => std::env::temp_dir().join("stormglass"),
-    }
+    crate::support::cargo_build::target_folder().unwrap_or_else(std::env::temp_dir).join("stormglass")
 }

@@ -15,7 +15,7 @@ use stormglass_checker::Sort;
 use super::{Settings, StoryTest};
 use crate::story::Story;
 use crate::support::exit::report_error;
-use crate::support::test_program::{self, KEYWORD};
+use crate::support::test_program::{self, KEYWORD, OPTION};
 use crate::support::{CommandError, os};
 
 /// The head of the linked list of tests. The list avoids the heap, which a world's linked processes would share.
@@ -33,7 +33,7 @@ impl StoryTest {
             return;
         }
         if let [name, keyword, command @ ..] = &arguments()[..]
-            && keyword == KEYWORD
+            && (keyword == KEYWORD || keyword == OPTION)
             // Without a command or a request for help after it, the keyword is an ordinary filter for test names.
             && command.first().is_some_and(|word| word == "--help" || word == "-h" || !word.as_encoded_bytes().starts_with(b"-"))
         {
