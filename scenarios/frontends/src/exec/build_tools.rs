@@ -230,16 +230,42 @@ fn recorded(typed: &Command, manifest: &str, call: &Path) -> io::Result<Command>
     } else {
         command.builder = Some(Builder::Cargo);
         let mut variables = read("environment")?;
+        command.readable.extend(built_folders(&variables));
         variables.retain(|variable| is_set_for_test(variable));
         variables.sort();
         let of_cargo = variables.iter().flat_map(|it| super::variable(it));
         command
             .environment
             .splice(..0, of_cargo.map(|it| Variable { is_given: !is_of_cargo(&it.name), ..it }));
-        // The binaries that integration tests start are in the folder above `deps`.
-        command.readable.extend(command.program.ancestors().nth(2).map(Path::to_owned));
     }
     Ok(command)
+}
+
+/// Returns the folders with the binaries, libraries and generated files that a test may use, by the `NAME=VALUE` entries
+/// of the environment that cargo has given it.
+fn built_folders(variables: &[String]) -> Vec<PathBuf> {
+    let inherited = Vec::from_iter(env::split_paths(&env::var_os("LD_LIBRARY_PATH").unwrap_or_default()));
+    let is_of_toolchain =
+        |folder: &Path| folder.join("rustlib").exists() || folder.iter().any(|part| part == "rustlib");
+    let mut folders = Vec::new();
+    for (name, value) in variables.iter().filter_map(|entry| entry.split_once('=')) {
+        let is_inherited = env::var_os(name).is_some_and(|own| own == value);
+        match name {
+            _ if is_inherited => {}
+            // It has the folder of the binaries too, also before Rust 1.94, which names them only to the compiler.
+            "LD_LIBRARY_PATH" => folders
+                .extend(env::split_paths(value).filter(|it| !inherited.contains(it) && !is_of_toolchain(it))),
+            "OUT_DIR" => folders.push(value.into()),
+            _ if name.starts_with("CARGO_BIN_EXE_") => {
+                folders.extend(Path::new(value).parent().map(Path::to_owned))
+            }
+            _ => {}
+        }
+    }
+    folders.retain(|folder| folder.is_absolute() && folder.is_dir());
+    folders.order_by_key(PathBuf::clone);
+    folders.dedup_by(|inner, outer| inner.starts_with(outer));
+    folders
 }
 
 /// Copies a temporary program into the user's cache. Its path is part of each run, and findings need it later.

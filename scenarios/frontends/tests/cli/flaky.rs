@@ -33,6 +33,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("flaky::a_pipe_arrives_and_is_not_consumed", a_pipe_arrives_and_is_not_consumed),
     ("flaky::a_socket_arrives_and_is_not_consumed", a_socket_arrives_and_is_not_consumed),
     ("flaky::cargo_builds_once_on_this_machine", cargo_builds_once_on_this_machine),
+    ("flaky::a_test_finds_its_binary_in_both_layouts", a_test_finds_its_binary_in_both_layouts),
     ("flaky::a_failure_names_the_option_for_a_hidden_path", a_failure_names_the_option_for_a_hidden_path),
     ("flaky::a_failure_keeps_the_files_that_it_names", a_failure_keeps_the_files_that_it_names),
     ("flaky::a_stored_command_opens", a_stored_command_opens),
@@ -227,6 +228,26 @@ fn cargo_builds_once_on_this_machine() {
     let found = exec(source).code(1).stdout(r#"Ok("shop")"#).stdout("named failed").stdout("in 2 of 2 runs");
     let replay = found.out.lines().find_map(|line| line.strip_prefix("next: rough ")).unwrap();
     call(folder, replay).code(1).stderr("build it again");
+}
+
+/// Cargo builds outside of the workspace, and keeps tests apart from binaries.
+fn a_test_finds_its_binary_in_both_layouts() {
+    let Some(folder) = story("", "") else { return };
+    let package = folder.path().join("shop");
+    fs::create_dir(&package).unwrap();
+    let manifest = "package.name = 'shop'\nbin = [{ name = 'shop', path = 'main.rs' }]\n\
+                    test = [{ name = 'starts', path = 'starts.rs' }]\n[workspace]";
+    let test = r#"#[test] fn starts() { std::process::Command::new(env!("CARGO_BIN_EXE_shop")).status().unwrap(); }"#;
+    for (name, text) in [("Cargo.toml", manifest), ("main.rs", "fn main() {}"), ("starts.rs", test)] {
+        fs::write(package.join(name), text).unwrap();
+    }
+    for is_new in ["false", "true"] {
+        let mut exec = command(&package, "exec --seeds 1 --shrink-time 0 --");
+        exec.args([env!("CARGO"), "test", "--test=starts"]).env_remove("RUSTC_WRAPPER");
+        exec.env("RUSTC_BOOTSTRAP", "1").env("CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT", is_new);
+        exec.env("CARGO_TARGET_DIR", folder.path().join("target"));
+        finish(exec.env("CARGO_BUILD_BUILD_DIR", folder.path().join("build"))).code(0);
+    }
 }
 
 fn a_failure_names_the_option_for_a_hidden_path() {
