@@ -148,6 +148,8 @@ pub mod node;
 mod node_id;
 mod outcome;
 pub mod process;
+#[doc(hidden)]
+pub mod race;
 pub mod rand;
 pub mod real;
 mod seed;

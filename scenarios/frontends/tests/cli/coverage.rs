@@ -256,20 +256,9 @@ fn forks_and_linked_processes_add_to_the_profile_of_llvm() {
             }
         }";
     let Some(folder) = story("", "") else { return };
-    let libraries = std::env::current_exe().unwrap().with_file_name("");
-    let is_simulator = |name: &str| name.starts_with("libstormglass_sim-") && name.ends_with(".rlib");
-    let builds = fs::read_dir(&libraries)
-        .unwrap()
-        .flatten()
-        .filter(|it| is_simulator(&it.file_name().to_string_lossy()));
-    let simulator = builds.max_by_key(|it| it.metadata().unwrap().modified().unwrap()).unwrap().path();
     fs::write(folder.path().join("main.rs"), PROGRAM).unwrap();
-    let mut rustc = Command::new("rustc");
-    rustc
-        .args(["--edition=2024", "-Cinstrument-coverage", "main.rs", "-L"])
-        .arg(libraries)
-        .current_dir(&folder);
-    finish(rustc.arg(format!("--extern=stormglass_sim={}", simulator.display()))).code(0);
+    let mut rustc = crate::preemption::rustc_with("stormglass_sim", "stormglass_sim");
+    finish(rustc.args(["-Cinstrument-coverage", "main.rs"]).current_dir(&folder)).code(0);
     let profiles = folder.path().join("profiles");
     let ran = finish(
         Command::new(folder.path().join("main")).env("LLVM_PROFILE_FILE", profiles.join("%m.profraw")),

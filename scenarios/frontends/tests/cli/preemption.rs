@@ -2,10 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use stormglass::Story;
+use stormglass_harness::internal::RemarkKind;
 use stormglass_sim::{process, time};
 
 use crate::Test;
@@ -16,6 +19,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("a_process_does_not_depend_on_the_runs_before_it", repeats),
     ("cargo_builds_programs_with_points_that_only_a_world_uses", builds),
     ("cargo_says_if_the_compiler_inserts_no_points", no_points),
+    ("an_optimised_test_finds_a_race_by_its_line_tables_or_says_that_it_cannot", line_tables),
 ];
 
 pub(crate) fn stories() -> Vec<Story> {
@@ -125,16 +129,64 @@ fn no_points() {
     let script = "#!/bin/sh\nfor word; do shift; [ \"$word\" = -Cpasses=tsan ] || set -- \"$@\" \"$word\"; done\nexec rustc \"$@\"\n";
     // Written by another process: a fork of this one could hold the file open while it is to be executed.
     fs::write(folder.path().join("script"), script).unwrap();
-    assert!(
-        std::process::Command::new("cp")
-            .arg(folder.path().join("script"))
-            .arg(&rustc)
-            .status()
-            .unwrap()
-            .success()
-    );
+    assert!(Command::new("cp").arg(folder.path().join("script")).arg(&rustc).status().unwrap().success());
     fs::set_permissions(&rustc, fs::Permissions::from_mode(0o755)).unwrap();
     finish(command(folder.path(), "cargo build").env("RUSTC", rustc).env_remove("CARGO_TARGET_DIR"))
         .code(64)
         .stderr("inserts no preemption points");
+}
+
+/// Returns a call of rustc that can use the latest build of a library of this workspace, under `name`.
+pub(crate) fn rustc_with(name: &str, library: &str) -> Command {
+    let entries =
+        |folder: &Path| fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
+    // Cargo has all libraries in the folder of this test, or each in its own `build/PACKAGE/HASH/out`.
+    let own = std::env::current_exe().unwrap().with_file_name("");
+    let folders = match own.ancestors().nth(3).filter(|_| own.ends_with("out")) {
+        Some(build) => {
+            entries(build).flat_map(|package| entries(&package)).map(|it| it.join("out")).collect()
+        }
+        None => vec![own.clone()],
+    };
+    let builds = folders.iter().flat_map(|folder| entries(folder)).filter(|file| {
+        let file = file.file_name().unwrap().to_string_lossy();
+        file.starts_with(&format!("lib{library}-")) && file.ends_with(".rlib")
+    });
+    let latest = builds.max_by_key(|file| file.metadata().unwrap().modified().unwrap()).unwrap();
+    let mut rustc = Command::new("rustc");
+    rustc.arg("--edition=2024").arg(format!("--extern={name}={}", latest.display()));
+    rustc.args(folders.iter().map(|folder| format!("-Ldependency={}", folder.display())));
+    rustc
+}
+
+fn line_tables() {
+    const TEST: &str = "use std::sync::atomic::{AtomicU64, Ordering::*};
+        #[inline(never)]
+        fn add(count: &AtomicU64) { count.store(std::hint::black_box(count.load(Acquire)) + 1, Release) }
+        #[stormglass::story]
+        fn counts() {
+            let count = AtomicU64::new(0);
+            let work = || (0..10).for_each(|_| add(&count));
+            std::thread::scope(|scope| _ = [scope.spawn(work), scope.spawn(work)]);
+            assert!(count.into_inner() == 20, \"an update is lost\");
+        }";
+    // Elsewhere only `stormglass cargo` places points.
+    if !cfg!(target_arch = "x86_64") || !stormglass_sim::guard::IS_OPTIMISED {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("race.rs"), TEST).unwrap();
+    let mut rustc = rustc_with("stormglass", "stormglass_harness");
+    rustc.args(["--test", "-Copt-level=2", "-Cdebuginfo=line-tables-only", "race.rs"]);
+    // This is the default since Rust 1.97.
+    finish(rustc.arg("-Csymbol-mangling-version=v0").current_dir(&folder)).code(0);
+    let fuzz = |change: &str| {
+        finish(Command::new("objcopy").args([change, "race", "changed"]).current_dir(&folder)).code(0);
+        let line = "--stormglass fuzz --from 1 --seeds 30 --jobs 1 --fail-fast";
+        finish(Command::new(folder.path().join("changed")).args(line.split(' ')).current_dir(&folder))
+    };
+    for method in ["zlib", "zlib-gnu", "zstd"] {
+        fuzz(&format!("--compress-debug-sections={method}")).code(1).stdout("an update is lost");
+    }
+    fuzz("--strip-debug").remark(RemarkKind::NoPreemptionPoints).stdout("a built-in race");
 }

@@ -52,6 +52,10 @@ const _: () = {
                 #[cfg_attr(not(any(target_vendor = "apple", windows)), unsafe(link_section = ".init_array"))]
                 static REGISTER: extern "C" fn() = register;
             };
+            {
+                struct OfThisCrate;
+                $crate::sim::race::compile_with::<OfThisCrate>();
+            }
             TEST.run();
         }
     };

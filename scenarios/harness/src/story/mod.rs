@@ -90,6 +90,7 @@ impl Story {
         F: Fn(Stage) -> T + Send + Sync + 'static,
         T: Future<Output = ()> + 'static,
     {
+        stormglass_sim::race::compile_with::<F>();
         Story::boxed(name, claim, std::any::type_name::<F>(), Arc::new(move |stage| Box::pin(run(stage))))
     }
 

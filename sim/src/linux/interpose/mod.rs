@@ -25,6 +25,7 @@ pub(crate) mod panic_hook;
 pub(crate) mod points;
 pub(crate) mod process;
 mod random;
+mod rival;
 mod sequence;
 pub(crate) mod signal_stack;
 pub(crate) mod spawn;

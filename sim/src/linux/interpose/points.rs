@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 use super::process::{any_process, process};
-use super::{allocator_locks, arch};
+use super::{allocator_locks, arch, rival};
 
 thread_local! {
     /// The points that this thread may pass before it calls [`on_last_point`]. Zero stands for unlimited.
@@ -35,11 +35,11 @@ pub(crate) fn find() {
 /// Turns the points of this fork on. No other thread may run.
 ///
 /// # Errors
-/// Why the program has none.
+/// Why the program has none, or lacks some.
 pub(crate) fn install() -> Result<(), &'static str> {
     let placed = arch::place_points();
     allocator_locks::find();
-    let Some(hook) = hook_of_compiled_points() else { return placed };
+    let Some(hook) = hook_of_compiled_points() else { return placed.and_then(|()| rival::check_points()) };
     hook.store(point as *mut (), Ordering::Relaxed);
     Ok(())
 }
@@ -63,7 +63,7 @@ pub(super) extern "C" fn on_last_point() {
     // SAFETY: `errno` lives as long as the thread. The interrupted code may be about to read it.
     let errno = unsafe { *libc::__errno_location() };
     LEFT.set(match any_process() {
-        _ if allocator_locks::is_in_allocator() => 1,
+        _ if rival::takes_turn() || allocator_locks::is_in_allocator() => 1,
         Some(calls) => (calls.renew_points)(),
         // The test may pass points before it creates its first process.
         None => 10_000,

@@ -1,14 +1,16 @@
 //! The file of this program. Unlike the code in memory, it has neither patches nor a debugger's breakpoints.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::ptr::null_mut;
 
-use object::LittleEndian as LE;
-use object::elf::{FileHeader64, SHF_COMPRESSED, SHT_SYMTAB, SectionHeader64, Sym64};
+use object::elf::{ELFCOMPRESS_ZLIB, ELFCOMPRESS_ZSTD, FileHeader64, SHT_SYMTAB, SectionHeader64, Sym64};
 use object::read::elf::{FileHeader, SectionHeader, SectionTable};
+use object::{CompressionFormat, LittleEndian as LE};
 
+use super::compression::decompress;
 use crate::linux::fork::executable::load_address;
 
 pub(super) struct Image {
@@ -72,11 +74,30 @@ impl Image {
         })
     }
 
-    /// Returns the content of a section. It is empty if the section is missing or compressed.
-    pub(super) fn content_of(&self, section: &str) -> &[u8] {
-        let section =
-            self.file.section(section).filter(|it| it.sh_flags(LE) & u64::from(SHF_COMPRESSED) == 0);
-        section.and_then(|it| it.data(LE, self.file.bytes()).ok()).unwrap_or_default()
+    /// Returns the bytes of a section in the file. They are empty if it is missing.
+    fn content_of(&self, section: &str) -> &[u8] {
+        self.file.section(section).and_then(|it| it.data(LE, self.file.bytes()).ok()).unwrap_or_default()
+    }
+
+    /// Returns the content of the section `.debug_NAME`, unless it is missing or cannot be decompressed.
+    pub(super) fn debug_section(&self, name: &str) -> Option<Cow<'_, [u8]>> {
+        let file = self.file.bytes();
+        let Some(section) = self.file.section(&format!(".debug_{name}")) else {
+            // The older format of GNU has another name and another header.
+            let content = self.content_of(&format!(".zdebug_{name}"));
+            let (size, packed) = content.strip_prefix(b"ZLIB")?.split_first_chunk()?;
+            return decompress(CompressionFormat::Zlib, packed, usize::from_be_bytes(*size)).map(Cow::Owned);
+        };
+        let Some((header, start, length)) = section.compression(LE, file).ok()? else {
+            return section.data(LE, file).ok().map(Cow::Borrowed);
+        };
+        let format = match header.ch_type.get(LE) {
+            ELFCOMPRESS_ZLIB => CompressionFormat::Zlib,
+            ELFCOMPRESS_ZSTD => CompressionFormat::Zstandard,
+            _ => return None,
+        };
+        let packed = file.get(start as usize..)?.get(..length as usize)?;
+        decompress(format, packed, header.ch_size.get(LE) as usize).map(Cow::Owned)
     }
 
     /// Returns the code at some addresses within [`text`](Self::text).

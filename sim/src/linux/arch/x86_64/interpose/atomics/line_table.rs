@@ -18,8 +18,8 @@ pub(super) fn atomic_code(image: &Image) -> Vec<Range<usize>> {
     if !cfg!(is_optimised) {
         return found;
     }
-    let table = DebugLine::new(image.content_of(".debug_line"), LittleEndian);
-    let names = Bytes::new(image.content_of(".debug_line_str"), LittleEndian);
+    let [table, names] = ["line", "line_str"].map(|name| image.debug_section(name).unwrap_or_default());
+    let (table, names) = (DebugLine::new(&table, LittleEndian), Bytes::new(&names, LittleEndian));
     let mut offset = 0;
     while let Ok(program) = table.program(DebugLineOffset(offset), 8, None, None) {
         let header = program.header();

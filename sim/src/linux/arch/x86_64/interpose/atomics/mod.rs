@@ -4,6 +4,7 @@
 //! a jump to a *stub*, which calls the [`routines`] that count points. The search happens once, before the first fork, and
 //! each fork that runs processes only writes the jumps.
 
+mod compression;
 mod folded;
 mod functions;
 mod image;
