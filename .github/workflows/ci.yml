@@ -4,6 +4,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  # A new Rust can break a commit that has passed.
+  schedule:
+    - cron: "17 4 * * 1"
 
 permissions:
   contents: read
@@ -20,10 +23,16 @@ jobs:
       fail-fast: false
       matrix:
         part: [tidy, lint, api, packages, test, services, platforms]
+        # A fixed version, so that a new lint does not fail an unrelated change.
+        rust: ["1.95.0"]
+        # Stormglass reads cargo's files and std's symbols, so the tests also run on the latest and the oldest Rust.
+        include:
+          - { part: test, rust: stable }
+          - { part: services, rust: stable }
+          - { part: test, rust: "1.90" }
     steps:
       - uses: actions/checkout@v5
-      # A fixed version, so that a new lint does not fail an unrelated change.
-      - run: rustup default 1.95.0
+      - run: rustup update ${{ matrix.rust }} --no-self-update && rustup default ${{ matrix.rust }}
       # Ubuntu restricts user namespaces. The tests of `confirm` need them, and a skipped test fails the job.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
         if: matrix.part == 'test'

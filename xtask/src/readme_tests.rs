@@ -29,3 +29,10 @@ fn both_builds_have_the_three_systems() {
         }
     }
 }
+
+#[test]
+fn the_workflow_tests_the_oldest_supported_rust() {
+    let oldest = &table("Cargo.toml")["workspace"]["package"]["rust-version"];
+    let workflow = fs::read_to_string(root().join(".github/workflows/ci.yml")).unwrap();
+    assert!(workflow.contains(&format!("part: test, rust: \"{}\"", oldest.as_str().unwrap())));
+}
