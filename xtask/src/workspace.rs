@@ -15,6 +15,7 @@ pub(crate) const STORIES: &str = "stormglass-stories-";
 #[derive(Deserialize)]
 pub(crate) struct Workspace {
     pub(crate) packages: Vec<Package>,
+    pub(crate) target_directory: PathBuf,
 }
 
 #[derive(Deserialize)]

@@ -14,8 +14,10 @@ mod sim;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 
 use crate::root;
+use crate::workspace::Workspace;
 
 /// Measure the simulator and the checker on their workloads
 #[derive(clap::Args)]
@@ -97,8 +99,10 @@ pub(crate) fn build(words: &[&str], folder: &Path) -> Result<PathBuf, String> {
     programs.next_back().ok_or_else(|| format!("cargo build {} failed", words.join(" ")))
 }
 
+/// Returns cargo's target folder, which a variable or its configuration may have moved.
 pub(crate) fn target_directory() -> PathBuf {
-    std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
+    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
+    FOLDER.get_or_init(|| Workspace::read().expect("cargo has built this program").target_directory).clone()
 }
 
 /// The RESULT line of a program.
