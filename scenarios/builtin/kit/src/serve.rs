@@ -12,7 +12,7 @@ use stormglass_base::rsm::ServerId;
 use stormglass_base::server_error::ServerError as Error;
 use stormglass_base::storage::log::LogError;
 use stormglass_harness::internal::{CommandError, CommandResult, interrupt};
-use stormglass_sim::{real, select};
+use stormglass_sim::real;
 
 use crate::addresses::{address, addresses, peer};
 use crate::data_dir::{Owner, damaged, own};

@@ -111,6 +111,11 @@ impl Worker {
         if ended.is_some() || !self.near {
             _ = fs::remove_file(lock_of(&directory));
         }
+        self.report(ended)
+    }
+
+    /// Says how the worker has ended, and returns its exit code. `None` means that a signal has ended it.
+    fn report(&self, ended: Option<Result<(), Error>>) -> CommandResult {
         match ended {
             Some(Ok(())) => {
                 if !self.near {
