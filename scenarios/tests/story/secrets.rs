@@ -217,3 +217,24 @@ fn a_finding_whose_inputs_are_tracked_replays_anywhere() {
     drop(machine);
     other.stormglass("replay findings/t.toml-1.json").has(1, &["as recorded", "was reproduced"]);
 }
+
+const ONE_SEED: &str = "exec --from 1 --seeds 1 --jobs 1 --shrink-time 0";
+
+#[test]
+fn masked_messages_remain_different_failures() {
+    if !can_run() {
+        return;
+    }
+    let machine = Machine::new();
+    machine.write("m.json", r#"{"a":{"error":"insufficient funds"},"b":{"error":"duplicate payment"}}"#);
+    let fail = |field: u32, options: &str| {
+        machine.write("c.sh", &format!(r#"echo "error: $(cut -d\" -f{field} m.json)" >&2; exit 1"#));
+        machine.stormglass(&format!("{ONE_SEED} {options}-- sh c.sh"))
+    };
+    let first = fail(6, "").has(1, &["error: ${error in m.json}"]);
+    let is_id = |word: &&str| word.len() == 10 && word.chars().all(|c| c.is_ascii_hexdigit());
+    let id = first.stdout.split("id ").filter_map(|rest| rest.get(..10)).find(is_id).unwrap();
+    machine.write("known", &format!("{id} exec: no funds"));
+    assert_ne!(fail(6, "--known known ").code, Some(1));
+    fail(12, "--known known ").has(1, &["error: ${error 2 in m.json}"]);
+}

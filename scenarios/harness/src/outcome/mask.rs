@@ -125,6 +125,7 @@ fn is_record(text: &str) -> bool {
     let values = fields.iter().filter(|field| has_digit(field)).count();
     let is_identifier = |field: &&str| field.len() >= 8 && has_digit(field) && word(field) == *field;
     !text.contains(": ")
+        && masked_setting(text).is_none()
         && (fields.first().is_some_and(is_identifier) || values >= 2 && 2 * values > fields.len())
 }
 
@@ -148,8 +149,17 @@ pub(super) fn without_numbered_names(message: &str) -> String {
     masked
 }
 
+/// Returns the placeholder with which a text begins, if it is like `${error 2 in messages.json}`. It stands for words
+/// from a private file, which may be all that tells two failures apart.
+fn masked_setting(text: &str) -> Option<&str> {
+    let (label, _) = text.strip_prefix("${")?.split_once('}')?;
+    label.contains(" in ").then(|| &text[..label.len() + 3])
+}
+
+/// Returns the word with which a text begins. A masked setting counts as one.
 fn word(text: &str) -> &str {
-    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_' && c != '-').next().unwrap_or_default()
+    let is_end = |c: char| !c.is_ascii_alphanumeric() && c != '_' && c != '-';
+    masked_setting(text).or_else(|| text.split(is_end).next()).unwrap_or_default()
 }
 
 /// If `text` begins with a value that should be masked, returns that value's length in bytes.
@@ -170,6 +180,7 @@ fn value_length(text: &str) -> Option<usize> {
             // Keep `{ field: value }`, which is how Rust prints the fields of an error.
             (!text.starts_with("{ ")).then_some(length)
         }
+        '$' if masked_setting(text).is_some() => None,
         '/' if text.starts_with("/tmp/") => text.split([' ', ':']).next().map(str::len),
         _ => {
             let word = word(text);
@@ -237,6 +248,7 @@ mod tests {
             ("open /tmp/qWzx/log: no space", "open #: no space"),
             ("order 3f2a9c1e-abcd-4d6c at 0xffe0", "order # at #"),
             ("Err value: Io { why: \"log is gone\" }", "Err value: Io { why: \"log is gone\" }"),
+            ("${TOKEN}: ${error 2 in v1.json}", "$#: ${error 2 in v1.json}"),
             ("größe 7 ≠ [1, 2", "größe # ≠ #"),
         ] {
             assert_eq!(without_values(message), masked);

@@ -105,27 +105,32 @@ fn percent_decoded(text: &str) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// Declares a variable whose value the user has given, or a private setting.
+/// Declares a variable whose value the user has given.
 pub fn add(name: &str, value: &str) {
-    let declare = |name: &str, value: &str| {
+    add_labelled(name, name, value);
+}
+
+/// Like [`add`], but the value is shown as `${label}`.
+pub(crate) fn add_labelled(name: &str, label: &str, value: &str) {
+    let declare = |name: &str, label: &str, value: &str| {
         if is_distinctive(name, value) {
-            secrets().names.entry(value.to_owned()).or_insert_with(|| name.to_owned());
+            secrets().names.entry(value.to_owned()).or_insert_with(|| label.to_owned());
         }
     };
     // A program may take a value apart, and print only the password in it.
     let inner = format!("{name}:password");
     // A value of several lines, such as a key, is printed line by line.
     for line in value.lines() {
-        declare(name, line);
+        declare(name, label, line);
         for password in url_passwords(line).map(|range| &line[range]) {
-            declare(&inner, password);
-            declare(&inner, &percent_decoded(password).unwrap_or_default());
+            declare(&inner, &inner, password);
+            declare(&inner, &inner, &percent_decoded(password).unwrap_or_default());
         }
         let mut follows_name = false;
         for word in line.split(|c: char| c.is_whitespace() || "=;&?".contains(c)).filter(|it| !it.is_empty())
         {
             if follows_name {
-                declare(&inner, word);
+                declare(&inner, &inner, word);
             }
             follows_name =
                 is_password_name(word) || ["basic", "bearer"].contains(&&*word.to_ascii_lowercase());

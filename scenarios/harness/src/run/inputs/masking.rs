@@ -5,13 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use stormglass_sim::inputs::{self, Answer, Kind, Query};
 
 use super::privacy::Privacy;
 use super::settings::visit_values;
 use super::store::Manifest;
+use crate::outcome::without_values;
 use crate::support::secrets;
 
 /// The size of the largest file that is searched for values.
@@ -40,6 +41,8 @@ impl DeclaredFiles {
             return;
         }
         for story in &self.stories {
+            let recorded_folder = replayed.and_then(|manifest| inputs::working_directory(&manifest.answers));
+            let folders = Vec::from_iter(recorded_folder.into_iter().chain(std::env::current_dir()));
             let mut files = replayed.map(|manifest| manifest.answers.clone()).unwrap_or_default();
             for (query, noted) in inputs::noted(story) {
                 files.insert(query, noted.answer);
@@ -53,30 +56,64 @@ impl DeclaredFiles {
                 let path = query.path();
                 if let (Answer::Stored { hash, .. }, Some(manifest)) = (answer, replayed) {
                     if manifest.withheld.as_ref().is_some_and(|withheld| withheld.contains(query)) {
-                        declare(&path, &manifest.path_of(hash), &files);
+                        declare(&path, &manifest.path_of(hash), &files, &folders);
                     }
                 } else if !privacy
                     .get_or_insert_with(|| Privacy::new(story, files.keys().map(Query::path)))
                     .may_share(&path, &path)
                 {
-                    declare(&path, &path, &files);
+                    declare(&path, &path, &files, &folders);
                 }
             }
         }
     }
 }
 
-/// Declares the values of the file at `path`. `content` is that file, or a copy of it.
-fn declare(path: &Path, content: &Path, opened: &BTreeMap<Query, Answer>) {
+/// The names under which the values of one file are shown.
+struct ValueLabels {
+    /// The file's path within the project, so that it is the same in every checkout.
+    file: String,
+    /// The number of each wording that a name has, in the order of the file.
+    wordings: BTreeMap<String, BTreeMap<String, usize>>,
+}
+
+impl ValueLabels {
+    fn new(path: &Path, folders: &[PathBuf]) -> Self {
+        let within = folders.iter().find_map(|folder| path.strip_prefix(folder).ok());
+        let file = within.map(Path::as_os_str).or(path.file_name()).unwrap_or_default();
+        Self { file: file.display().to_string(), wordings: BTreeMap::new() }
+    }
+
+    /// Returns a label such as `error 2 in messages.json`, which a failure's id keeps. A value gets only its name if the
+    /// id would ignore it anyway, or if it is a password, which differs between machines.
+    fn label(&mut self, name: &str, value: &str) -> String {
+        let wording = without_values(value);
+        if !wording.contains(char::is_alphabetic) || secrets::is_password_name(name) && !value.contains(' ') {
+            return name.to_owned();
+        }
+        let known = self.wordings.entry(name.to_owned()).or_default();
+        let next = known.len() + 1;
+        match *known.entry(wording).or_insert(next) {
+            1 => format!("{name} in {}", self.file),
+            number => format!("{name} {number} in {}", self.file),
+        }
+    }
+}
+
+/// Declares the values of the file at `path`. `content` is that file, or a copy of it. `folders` are the current folders
+/// of the recording and of this process.
+fn declare(path: &Path, content: &Path, opened: &BTreeMap<Query, Answer>, folders: &[PathBuf]) {
     let is_small = content.metadata().is_ok_and(|found| found.is_file() && found.len() <= MAX_BYTES);
     let bytes = if is_small { fs::read(content).unwrap_or_default() } else { Vec::new() };
     if bytes.contains(&0) {
         return;
     }
+    let mut labels = ValueLabels::new(path, folders);
     visit_values(path, &String::from_utf8_lossy(&bytes), &mut |name, value| {
+        let label = labels.label(name, value);
         // A setting such as `"main": "index.js"` names a file, which a stack trace must still show.
         if secrets::has_secret_name(name) || !opened.keys().any(|file| file.name.contains(value)) {
-            secrets::add(name, value);
+            secrets::add_labelled(name, &label, value);
         }
     });
 }
