@@ -238,3 +238,25 @@ fn masked_messages_remain_different_failures() {
     assert_ne!(fail(6, "--known known ").code, Some(1));
     fail(12, "--known known ").has(1, &["error: ${error 2 in m.json}"]);
 }
+
+#[test]
+fn a_tracked_file_is_shared_although_its_path_resembles_a_secret() {
+    if !can_run() {
+        return;
+    }
+    let (machine, other) = (Machine::new(), Machine::new());
+    for it in [&machine, &other] {
+        let url = format!("sqlite:///{}/db.sqlite3", it.project.display());
+        it.write(".env", &format!("DATABASE_URL={url}\nPOSTGRES_PASSWORD=postgres"));
+    }
+    machine.write("c.sh", ". ./.env; . ./postgres_setup.sh");
+    machine.write("postgres_setup.sh", r#"echo "postgresql failed in $PWD/lib.sh" >&2; exit 1"#);
+    machine.run(Command::new("git").args(["add", "postgres_setup.sh"])).has(0, &[]);
+    let message = format!("postgresql failed in {}/lib.sh", machine.project.display());
+    machine.stormglass(&format!("{ONE_SEED} -- sh c.sh")).has(1, &[&message]);
+    fs::rename(machine.project.join("findings"), other.project.join("findings")).unwrap();
+    drop(machine);
+    assert_eq!(other.files_with("failed in $PWD").len(), 1);
+    let finding = other.files_with(&message).into_iter().find(|name| name.ends_with("-1.json")).unwrap();
+    other.stormglass(&format!("replay {finding}")).has(1, &["was reproduced"]);
+}

@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::path::Path;
 use std::sync::{MutexGuard, PoisonError};
 
 use stormglass_checker::Sort;
@@ -34,6 +35,8 @@ struct Secrets {
     names: BTreeMap<String, String>,
     /// The texts that define the stories. What they spell out is no secret, such as the password `postgres`.
     public: BTreeSet<String>,
+    /// The folders in which the runs take place. A value such as `sqlite:///…` may contain one, and so does every path.
+    folders: BTreeSet<String>,
 }
 
 fn secrets() -> MutexGuard<'static, Secrets> {
@@ -41,8 +44,11 @@ fn secrets() -> MutexGuard<'static, Secrets> {
         clippy::disallowed_types,
         reason = "stories are loaded and results are sent outside every world"
     )]
-    static SECRETS: std::sync::Mutex<Secrets> =
-        std::sync::Mutex::new(Secrets { names: BTreeMap::new(), public: BTreeSet::new() });
+    static SECRETS: std::sync::Mutex<Secrets> = std::sync::Mutex::new(Secrets {
+        names: BTreeMap::new(),
+        public: BTreeSet::new(),
+        folders: BTreeSet::new(),
+    });
     SECRETS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -61,15 +67,18 @@ pub(crate) fn is_password_name(name: &str) -> bool {
     PASSWORDS.split(' ').any(|ending| letters.ends_with(ending))
 }
 
+fn is_word(value: &str) -> bool {
+    value.chars().all(|c| c.is_ascii_lowercase() || c == '-' || c == '_')
+}
+
 /// Returns whether a value can be told from ordinary text. Masking `debug` or `/usr/bin` would garble every report.
 fn is_distinctive(name: &str, value: &str) -> bool {
     let is_number = |text: &str| text.chars().all(|c| c.is_ascii_digit());
     let host = value.split_once(':').filter(|(_, port)| is_number(port)).map_or(value, |(host, _)| host);
-    let is_word = value.chars().all(|c| c.is_ascii_lowercase() || c == '-' || c == '_');
     // `MAX_TOKENS=1000` is no secret, unlike a PIN.
     let is_amount =
         is_number(value) && !["PIN", "PASS", "PW"].iter().any(|it| name.to_uppercase().contains(it));
-    let shortest = match (has_secret_name(name), is_word) {
+    let shortest = match (has_secret_name(name), is_word(value)) {
         (true, true) if is_password_name(name) => 8,
         (true, true) => 12,
         (true, false) if !is_amount => 4,
@@ -143,10 +152,25 @@ pub fn add_public(text: &str) {
     secrets().public.insert(text.to_owned());
 }
 
+/// Declares the folder of the runs, whose path is no secret even as a part of a value.
+pub(crate) fn add_folder(folder: &Path) {
+    if folder.parent().is_some() {
+        secrets().folders.insert(folder.display().to_string());
+    }
+}
+
+/// Returns whether a part of a value is long even without the path of a declared folder.
+fn is_long_part(part: &str) -> bool {
+    let is_long_without = |folder: &String| {
+        !folder.contains(part.trim_matches('/')) && part.replace(folder, "").len() >= LONG_PART
+    };
+    part.len() >= LONG_PART && secrets().folders.iter().all(is_long_without)
+}
+
 /// Returns the values that are masked in a text with their names, the longest first, since one may contain another.
 fn masked_values(text: &str) -> Vec<(String, String)> {
-    let Secrets { names, public } = &*secrets();
-    let is_hidden = |value: &str| !public.iter().any(|text| text.contains(value));
+    let Secrets { names, public, folders } = &*secrets();
+    let is_hidden = |value: &str| !public.iter().chain(folders).any(|text| text.contains(value));
     let mut hidden = Vec::new();
     for (value, name) in names.iter().filter(|(value, _)| is_hidden(value)) {
         hidden.push((value.clone(), format!("${{{name}}}")));
@@ -165,9 +189,10 @@ fn masked_values(text: &str) -> Vec<(String, String)> {
 }
 
 /// Returns the ranges of a text that show a value: all of it, a long part, or a beginning that was cut off. A short
-/// value must stand alone, or it would be found in digests and other numbers.
+/// value or a word must stand alone, or it would be found in digests, other numbers and longer words.
 fn occurrences(text: &str, value: &str) -> Vec<Range<usize>> {
     let (all, secret) = (text.as_bytes(), value.as_bytes());
+    let is_unmistakable = value.len() >= PIECE && !is_word(value) || value.ends_with('@');
     let mut found: Vec<Range<usize>> = Vec::new();
     for (offset, piece) in pieces(value) {
         for (at, _) in text.match_indices(piece) {
@@ -178,11 +203,10 @@ fn occurrences(text: &str, value: &str) -> Vec<Range<usize>> {
             let (left, right) = (&text[..range.start], &text[range.end..]);
             let stands_alone =
                 !left.ends_with(char::is_alphanumeric) && !right.starts_with(char::is_alphanumeric);
-            let is_whole =
-                range.len() == value.len() && (value.len() >= PIECE || stands_alone || value.ends_with('@'));
+            let is_whole = range.len() == value.len() && (is_unmistakable || stands_alone);
             let is_cut = before == offset
                 && ["…", "..."].iter().any(|it| right.trim_start_matches('"').starts_with(it));
-            if is_whole || is_cut || range.len() >= LONG_PART {
+            if is_whole || is_cut || text.get(range.clone()).is_some_and(is_long_part) {
                 found.push(range);
             }
         }

@@ -43,6 +43,9 @@ impl DeclaredFiles {
         for story in &self.stories {
             let recorded_folder = replayed.and_then(|manifest| inputs::working_directory(&manifest.answers));
             let folders = Vec::from_iter(recorded_folder.into_iter().chain(std::env::current_dir()));
+            for folder in &folders {
+                secrets::add_folder(folder);
+            }
             let mut files = replayed.map(|manifest| manifest.answers.clone()).unwrap_or_default();
             for (query, noted) in inputs::noted(story) {
                 files.insert(query, noted.answer);

@@ -108,12 +108,8 @@ impl InputState {
     }
 
     /// Says, once for each private input, that it is not stored with the finding.
-    fn announce(&mut self, private: &BTreeMap<Query, Option<Answer>>, kept_in: &io::Result<InputStore>) {
-        let names = private
-            .keys()
-            .filter(|query| !store::names_secret(query))
-            .map(|query| &query.name)
-            .filter(|name| self.announced.insert((*name).clone()));
+    fn announce<'a>(&mut self, private: impl Iterator<Item = &'a Query>, kept_in: &io::Result<InputStore>) {
+        let names = private.map(|query| &query.name).filter(|name| self.announced.insert((*name).clone()));
         let Some(names) = changes::listed(names).filter(|_| !self.is_quiet) else { return };
         print_note(match kept_in {
             Ok(_) => format!(
@@ -288,6 +284,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
     answers.extend(inputs::noted(journal_key(story)).into_iter().map(|(query, noted)| (query, noted.answer)));
     let files = answers.keys().filter(|query| query.kind == Kind::Content);
     let mut privacy = Privacy::new(story, files.map(Query::path));
+    let unnamed = privacy.with_secret_names(&answers, replayed.as_ref().map(|manifest| &manifest.shared));
     let cache = std::cell::LazyCell::new(InputStore::private);
     let (mut public, mut private) = (BTreeMap::new(), BTreeMap::new());
     for (query, answer) in answers {
@@ -295,7 +292,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
             (Answer::Stored { hash, size }, Some(manifest)) => {
                 let copy = manifest.path_of(&hash);
                 let is_private = match &manifest.withheld {
-                    Some(withheld) => withheld.contains(&query),
+                    Some(withheld) => withheld.contains(&query) || unnamed.contains(&query),
                     None => !privacy.may_share(&query.path(), &copy),
                 };
                 let target = if is_private { cache.as_ref().ok() } else { Some(store) };
@@ -313,7 +310,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
             }
             (answer, _) => (Privacy::is_private_value(&query, &answer), Some(answer)),
         };
-        if is_private || store::names_secret(&query) {
+        if is_private || unnamed.contains(&query) {
             private.insert(query, answer);
         } else {
             public.extend(answer.map(|answer| (query, answer)));
@@ -321,7 +318,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
     }
     state.withhold_hashes(&mut public, &private);
     if !private.is_empty() {
-        state.announce(&private, &cache);
+        state.announce(private.keys().filter(|query| !unnamed.contains(query)), &cache);
     }
-    store.add_manifest(public, private)
+    store.add_manifest(public, private, &unnamed)
 }

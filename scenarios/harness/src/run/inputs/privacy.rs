@@ -11,7 +11,7 @@ use stormglass_sim::inputs::{Answer, Kind, Query};
 
 use super::changes::is_setting;
 use crate::outcome::COMMAND_SUFFIX;
-use crate::support::{begins_with, cache, os};
+use crate::support::{begins_with, cache, os, secrets};
 
 const ELF: &[u8] = b"\x7fELF";
 
@@ -102,6 +102,34 @@ impl Privacy {
             || is_listed(path.extension(), COMPILED)
             || begins_with(content, ELF)
             || self.is_tracked(path)
+    }
+
+    /// Returns the inputs of which even the name is private, as when a secret argument was looked up as a program.
+    ///
+    /// The path of a file that may be shared is public whatever it resembles, and so are the folders above it. That also
+    /// holds for the inputs of `shared`, which an earlier finding has listed.
+    pub(super) fn with_secret_names(
+        &mut self,
+        answers: &BTreeMap<Query, Answer>,
+        shared: Option<&BTreeSet<Query>>,
+    ) -> BTreeSet<Query> {
+        let has_secret = |name: &str| secrets::mask(name) != name;
+        let suspects = Vec::from_iter(answers.keys().filter(|query| has_secret(&query.name)));
+        let mut public = BTreeSet::new();
+        for query in &suspects {
+            let path = query.path();
+            if shared.is_some_and(|shared| shared.contains(query))
+                || path.is_file() && self.may_share(&path, &path)
+            {
+                public.extend(path.ancestors().map(|above| above.display().to_string()));
+            }
+        }
+        public.retain(|path| has_secret(path));
+        let is_public = |name: &str| {
+            let mut rests = public.iter().filter_map(|path| name.strip_prefix(path));
+            rests.any(|rest| rest.is_empty() || rest.starts_with('/') && !has_secret(rest))
+        };
+        suspects.into_iter().filter(|query| !is_public(&query.name)).cloned().collect()
     }
 
     /// Returns whether a file is one of a library or of the system that all users can see and read.

@@ -44,17 +44,14 @@ pub struct Manifest {
     pub answers: BTreeMap<Query, Answer>,
     /// The inputs that are private, or `None` if the manifest is older than that distinction.
     pub withheld: Option<BTreeSet<Query>>,
-    /// The name of the list with their answers.
+    /// The inputs whose answers are in the manifest itself.
+    pub(super) shared: BTreeSet<Query>,
+    /// The name of the list with the private answers.
     pub private_list: Option<String>,
     /// The private inputs that this host lacks.
     pub(crate) lacking: Vec<Query>,
     /// The host's own files that stand in for lacking ones, by their hashes.
     substitutes: BTreeMap<String, PathBuf>,
-}
-
-/// Returns whether even the name of an input is private, as when a secret argument was looked up as a program.
-pub(super) fn names_secret(query: &Query) -> bool {
-    crate::support::secrets::mask(&query.name) != query.name
 }
 
 /// A file whose content is recorded.
@@ -187,12 +184,14 @@ impl InputStore {
     }
 
     /// Stores a manifest. `private` has the private inputs, each with its answer unless that could not be kept.
+    /// The manifest does not even list those of `unnamed`.
     pub(super) fn add_manifest(
         &self,
         public: BTreeMap<Query, Answer>,
         private: BTreeMap<Query, Option<Answer>>,
+        unnamed: &BTreeSet<Query>,
     ) -> io::Result<String> {
-        let withheld = private.keys().filter(|query| !names_secret(query)).cloned().collect();
+        let withheld = private.keys().filter(|query| !unnamed.contains(query)).cloned().collect();
         let kept =
             to_stored(private.into_iter().filter_map(|(query, answer)| Some((query, answer?))).collect());
         let list = serde_json::to_vec(&kept)?;
@@ -242,12 +241,14 @@ impl Manifest {
             )));
         }
         let ManifestFile { machine, architecture, inputs, withheld, private_list, .. } = from_bytes(&bytes)?;
+        let answers: BTreeMap<Query, Answer> = inputs.into_iter().map(from_stored).collect();
         let mut manifest = Manifest {
             store: InputStore(path.parent().unwrap_or(path).to_owned()),
             hash: path.file_name().unwrap_or_default().display().to_string(),
             machine,
             architecture: architecture.unwrap_or_else(|| "x86_64".to_owned()),
-            answers: inputs.into_iter().map(from_stored).collect(),
+            shared: answers.keys().cloned().collect(),
+            answers,
             withheld,
             private_list: private_list.filter(|name| is_hash(name)),
             lacking: Vec::new(),
