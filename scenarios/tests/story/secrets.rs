@@ -260,3 +260,24 @@ fn a_tracked_file_is_shared_although_its_path_resembles_a_secret() {
     let finding = other.files_with(&message).into_iter().find(|name| name.ends_with("-1.json")).unwrap();
     other.stormglass(&format!("replay {finding}")).has(1, &["was reproduced"]);
 }
+
+#[test]
+fn secrets_in_code_lists_and_comments_are_masked() {
+    if !can_run() {
+        return;
+    }
+    let machine = Machine::new();
+    let python =
+        format!("import os\nDB = {{'USER': 'app', 'PASSWORD': '{MARKER}-1'}}\nSTRIPE_KEY = '{MARKER}-2'");
+    machine.write("local_settings.py", &python);
+    let dotenv =
+        format!("#DB_PASSWORD={MARKER}-3\nAPI_KEYS={MARKER}-4,{MARKER}-5\nSALT=/{MARKER}abcdef123+xyz==");
+    machine.write(".env", &dotenv);
+    machine.write("app.env.local", &format!("PORT: 1\nACCOUNT: {MARKER}-6"));
+    let script =
+        r#". ./.env; echo "error: ${API_KEYS%,*}" $(cat local_settings.py .env app.env.local) >&2; exit 1"#;
+    machine.write("c.sh", script);
+    machine.stormglass(&format!("{ONE_SEED} -- sh c.sh")).has(1, &["error: ${API_KEYS}", "'USER': 'app'"]);
+    assert!(machine.files_with("ACCOUNT: ${ACCOUNT}").iter().any(|name| name.starts_with("findings")));
+    assert!(!machine.files_with(MARKER).iter().any(|name| name.starts_with("findings")));
+}

@@ -56,9 +56,10 @@ fn secrets() -> MutexGuard<'static, Secrets> {
 pub(crate) fn has_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let mut parts = name.split(|c: char| !c.is_ascii_alphabetic());
-    // Short words must be whole, or `ping` would count.
-    let is_in =
-        |part: &str, word: &str| if word.len() > 3 { part.contains(word) } else { part.ends_with(word) };
+    // Short words must be whole or plural, or `ping` would count.
+    let is_in = |part: &str, word: &str| {
+        if word.len() > 3 { part.contains(word) } else { part.trim_end_matches('s').ends_with(word) }
+    };
     parts.any(|part| WORDS.iter().any(|word| is_in(part, word)))
 }
 
@@ -69,6 +70,15 @@ pub(crate) fn is_password_name(name: &str) -> bool {
 
 fn is_word(value: &str) -> bool {
     value.chars().all(|c| c.is_ascii_lowercase() || c == '-' || c == '_')
+}
+
+/// Returns whether a value is an absolute path. One in 64 values in Base64 also begins with a slash.
+fn is_path(value: &str) -> bool {
+    let capitals = value.chars().filter(char::is_ascii_uppercase).count();
+    let is_base64 = value.len() >= 16
+        && value.chars().all(|c| c.is_ascii_alphanumeric() || "+/=".contains(c))
+        && (value.contains(['+', '=']) || 5 * capitals >= value.len());
+    value.starts_with('/') && !is_base64
 }
 
 /// Returns whether a value can be told from ordinary text. Masking `debug` or `/usr/bin` would garble every report.
@@ -83,7 +93,7 @@ fn is_distinctive(name: &str, value: &str) -> bool {
         (true, true) => 12,
         (true, false) if !is_amount => 4,
         (false, true) => 16,
-        (false, false) if value.starts_with('/') => return false,
+        (false, false) if is_path(value) => return false,
         (_, false) => 8,
     };
     value.len() >= shortest && !ORDINARY.split(' ').any(|word| host.eq_ignore_ascii_case(word))
@@ -131,6 +141,11 @@ pub(crate) fn add_labelled(name: &str, label: &str, value: &str) {
     // A value of several lines, such as a key, is printed line by line.
     for line in value.lines() {
         declare(name, label, line);
+        if has_secret_name(name) {
+            for item in line.split(',') {
+                declare(name, label, item.trim());
+            }
+        }
         for password in url_passwords(line).map(|range| &line[range]) {
             declare(&inner, &inner, password);
             declare(&inner, &inner, &percent_decoded(password).unwrap_or_default());
@@ -139,7 +154,7 @@ pub(crate) fn add_labelled(name: &str, label: &str, value: &str) {
         for word in line.split(|c: char| c.is_whitespace() || "=;&?".contains(c)).filter(|it| !it.is_empty())
         {
             if follows_name {
-                declare(&inner, &inner, word);
+                declare(&inner, &inner, word.trim_end_matches(','));
             }
             follows_name =
                 is_password_name(word) || ["basic", "bearer"].contains(&&*word.to_ascii_lowercase());

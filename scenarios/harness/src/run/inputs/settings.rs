@@ -9,8 +9,11 @@ use serde_json::Value;
 
 use crate::support::secrets::{has_secret_name, is_password_name, url_passwords};
 
-/// The last parts of the names of files of settings.
+/// The parts between dots that mark the name of a file of settings.
 const SETTINGS: &str = "cfg cnf conf config env envrc hcl ini json netrc properties tfvars toml xml yaml yml";
+
+/// The extensions of code, which may have such a part too, as `config.py` does.
+const CODE: &str = "c cc cjs cpp go h java js mjs php pl py rb rs sh ts";
 
 /// The extensions of files that hold nothing but secrets, if their names say so.
 const PLAIN: &str = "jwt key pem secret token txt";
@@ -43,9 +46,43 @@ impl<'a> SettingLine<'a> {
     /// Returns whether it is code that gives a password a constant value.
     fn sets_password(&self) -> bool {
         let is_of_shell = self.separator == "=" && !self.name.contains(char::is_lowercase);
-        is_password_name(self.name)
+        is_secret_in_code(self.name)
             && (self.value.starts_with(QUOTES) || is_of_shell && !self.value.contains(['$', '(', '[']))
     }
+}
+
+/// Returns whether a name in code is that of a secret, such as `password` or `STRIPE_KEY`. A bare `key` is mostly that of
+/// a table.
+fn is_secret_in_code(name: &str) -> bool {
+    let is_constant = !name.contains(char::is_lowercase);
+    is_password_name(name)
+        || is_constant && has_secret_name(name)
+        || name.ends_with("_key")
+        || name.ends_with("Key")
+}
+
+/// Visits the quoted secrets anywhere in a line, as in `{"USER": "app", "PASSWORD": "…"}` or `connect(password='…')`.
+fn visit_quoted_secrets(line: &str, found: &mut dyn FnMut(&str, &str)) {
+    for (at, _) in line.match_indices([':', '=']) {
+        let before = line[..at].trim_end_matches([' ', '"', '\'', ']']);
+        let name = before.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
+        let value = line[at + 1..].trim_start_matches([' ', '>']);
+        if value.starts_with(QUOTES) && is_secret_in_code(name) {
+            let mut texts = Vec::new();
+            take_quoted(value, &mut texts);
+            for text in texts {
+                found(name, &text);
+            }
+        }
+    }
+}
+
+/// Returns the setting in a comment such as `#DB_PASSWORD=old`, which may still be valid elsewhere.
+fn commented_setting(line: &str) -> Option<SettingLine<'_>> {
+    let line = lines(line.trim().strip_prefix(['#', ';'])?.trim_start_matches(['#', ';'])).next()?;
+    let setting = SettingLine::parse(line)?;
+    let has_colon = line.strip_prefix(setting.name).is_some_and(|rest| rest.starts_with(':'));
+    (setting.separator == "=" || has_colon && has_secret_name(setting.name)).then_some(setting)
 }
 
 /// Returns whether a line may be the last of a value in Base64, perhaps with its closing quote.
@@ -62,18 +99,23 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// Adds the text between the quotes with which `quotation` begins to `texts`, and returns what follows them.
+fn take_quoted<'a>(quotation: &'a str, texts: &mut Vec<String>) -> &'a str {
+    let (quote, inner) = quotation.split_at(1);
+    let is_end = |at: &usize| quote == "'" || !inner[..*at].ends_with('\\');
+    let end = inner.match_indices(quote).map(|(at, _)| at).find(is_end).unwrap_or(inner.len());
+    texts.push(inner[..end].to_owned());
+    // Whether escapes count depends on the reader.
+    texts.extend(serde_json::from_str::<String>(&format!("\"{}\"", &inner[..end])));
+    inner.get(end + 1..).unwrap_or_default()
+}
+
 /// Returns the texts that a value stands for: those between its quotes, or else all before a comment or a closing tag.
 fn unquoted(value: &str, is_markup: bool) -> Vec<String> {
     let mut texts = Vec::new();
     let mut rest = if is_markup || value.starts_with(['"', '\'', '[', '{']) { value } else { "" };
     while let Some(start) = rest.find(QUOTES) {
-        let (quote, inner) = rest[start..].split_at(1);
-        let is_end = |at: &usize| quote == "'" || !inner[..*at].ends_with('\\');
-        let end = inner.match_indices(quote).map(|(at, _)| at).find(is_end).unwrap_or(inner.len());
-        texts.push(inner[..end].to_owned());
-        // Whether escapes count depends on the reader.
-        texts.extend(serde_json::from_str::<String>(&format!("\"{}\"", &inner[..end])));
-        rest = inner.get(end + 1..).unwrap_or_default();
+        rest = take_quoted(&rest[start..], &mut texts);
     }
     if texts.is_empty() {
         let end = [" #", "</"].iter().filter_map(|mark| value.find(mark)).min().unwrap_or(value.len());
@@ -102,6 +144,13 @@ fn is_plain_secret(path: &Path, text: &str) -> bool {
     !text.starts_with("#!") && is_plain && (is_named || text.contains("PRIVATE KEY-----"))
 }
 
+fn has_name_of_settings(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_code = path.extension().is_some_and(|own| CODE.split(' ').any(|known| own == known));
+    name.starts_with(".env")
+        || !is_code && name.split('.').any(|part| SETTINGS.split(' ').any(|known| part == known))
+}
+
 /// Calls `found` with the name and the text of each value in a private file.
 pub(super) fn visit_values(path: &Path, text: &str, found: &mut dyn FnMut(&str, &str)) {
     let file_name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -110,10 +159,8 @@ pub(super) fn visit_values(path: &Path, text: &str, found: &mut dyn FnMut(&str, 
     if is_small && let Ok(json @ Value::Object(_)) = serde_json::from_str(text) {
         return visit_json(&stem, &json, found);
     }
-    let is_named = file_name.starts_with(".env")
-        || SETTINGS.split(' ').any(|known| file_name.rsplit('.').next() == Some(known));
     let assigns = |line| SettingLine::parse(line).map_or(ends_with_padding(line), |it| it.separator == "=");
-    let is_settings = is_small && (is_named || lines(text).all(assigns));
+    let is_settings = is_small && (has_name_of_settings(path) || lines(text).all(assigns));
     let is_plain = is_small && is_plain_secret(path, text);
     let mut name = &*stem;
     for line in lines(text).filter(|line| !line.starts_with("-----")) {
@@ -130,6 +177,14 @@ pub(super) fn visit_values(path: &Path, text: &str, found: &mut dyn FnMut(&str, 
             found("password", line.splitn(5, ':').last().unwrap_or_default());
         }
         url_passwords(line).for_each(|range| found("password", &line[range]));
+    }
+    for line in text.lines() {
+        visit_quoted_secrets(line, found);
+        if let Some(setting) = commented_setting(line).filter(|it| is_settings || it.sets_password()) {
+            for text in unquoted(setting.value, false) {
+                found(setting.name, &text);
+            }
+        }
     }
 }
 
