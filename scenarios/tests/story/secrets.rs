@@ -281,3 +281,18 @@ fn secrets_in_code_lists_and_comments_are_masked() {
     assert!(machine.files_with("ACCOUNT: ${ACCOUNT}").iter().any(|name| name.starts_with("findings")));
     assert!(!machine.files_with(MARKER).iter().any(|name| name.starts_with("findings")));
 }
+
+#[test]
+fn a_tracked_file_of_settings_is_private_while_it_is_edited() {
+    if !can_run() {
+        return;
+    }
+    let machine = Machine::new();
+    machine.write("app.env", "DB_PASSWORD=changeme");
+    machine.run(Command::new("git").args(["add", "app.env"])).has(0, &[]);
+    machine.write("app.env", &format!("DB_PASSWORD={MARKER}-of-ci"));
+    machine.write("c.sh", r#". ./app.env; echo "error: $DB_PASSWORD" >&2; exit 1"#);
+    machine.stormglass(&format!("{ONE_SEED} -- sh c.sh")).has(1, &["error: ${DB_PASSWORD}", "/app.env"]);
+    assert_eq!(machine.files_with("-of-ci"), ["app.env"]);
+    assert_eq!(machine.files_with(". ./app.env").len(), 2, "an edited script is shared");
+}

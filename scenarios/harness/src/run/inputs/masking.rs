@@ -4,19 +4,16 @@
 //! from the journal.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use stormglass_sim::inputs::{self, Answer, Kind, Query};
 
 use super::privacy::Privacy;
-use super::settings::visit_values;
+use super::settings::{read_text, visit_values};
 use super::store::Manifest;
 use crate::outcome::without_values;
 use crate::support::secrets;
-
-/// The size of the largest file that is searched for values.
-const MAX_BYTES: u64 = 1 << 20;
 
 /// The files whose values this process has declared.
 #[derive(Default)]
@@ -106,13 +103,8 @@ impl ValueLabels {
 /// Declares the values of the file at `path`. `content` is that file, or a copy of it. `folders` are the current folders
 /// of the recording and of this process.
 fn declare(path: &Path, content: &Path, opened: &BTreeMap<Query, Answer>, folders: &[PathBuf]) {
-    let is_small = content.metadata().is_ok_and(|found| found.is_file() && found.len() <= MAX_BYTES);
-    let bytes = if is_small { fs::read(content).unwrap_or_default() } else { Vec::new() };
-    if bytes.contains(&0) {
-        return;
-    }
     let mut labels = ValueLabels::new(path, folders);
-    visit_values(path, &String::from_utf8_lossy(&bytes), &mut |name, value| {
+    visit_values(path, &read_text(content), &mut |name, value| {
         let label = labels.label(name, value);
         // A setting such as `"main": "index.js"` names a file, which a stack trace must still show.
         if secrets::has_secret_name(name) || !opened.keys().any(|file| file.name.contains(value)) {

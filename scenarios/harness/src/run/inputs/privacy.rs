@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use stormglass_sim::inputs::{Answer, Kind, Query};
 
 use super::changes::is_setting;
+use super::settings::has_settings;
 use crate::outcome::COMMAND_SUFFIX;
 use crate::support::{begins_with, cache, os, secrets};
 
@@ -40,8 +41,14 @@ pub(super) struct Privacy {
     projects: Vec<PathBuf>,
     /// The folders above the `bin` of the programs that ran.
     installations: BTreeSet<PathBuf>,
-    /// The files that git tracks, by repository.
-    repositories: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
+    repositories: BTreeMap<PathBuf, TrackedFiles>,
+}
+
+/// The files of a repository whose changes git tracks.
+struct TrackedFiles {
+    all: BTreeSet<PathBuf>,
+    /// Those that differ from what the user has added or committed.
+    modified: BTreeSet<PathBuf>,
 }
 
 fn canonical(path: &Path) -> PathBuf {
@@ -101,7 +108,7 @@ impl Privacy {
             || self.is_installed(path)
             || is_listed(path.extension(), COMPILED)
             || begins_with(content, ELF)
-            || self.is_tracked(path)
+            || self.is_tracked(path, content)
     }
 
     /// Returns the inputs of which even the name is private, as when a secret argument was looked up as a program.
@@ -152,10 +159,13 @@ impl Privacy {
             || is_listed(entry.file_name(), "conf release") && top.join("lib/modules").is_file()
     }
 
-    fn is_tracked(&mut self, path: &Path) -> bool {
-        path.parent().and_then(repository_of).is_some_and(|top| {
-            self.repositories.entry(top.to_owned()).or_insert_with(|| tracked_files(top)).contains(path)
-        })
+    fn is_tracked(&mut self, path: &Path, content: &Path) -> bool {
+        let Some(top) = path.parent().and_then(repository_of) else { return false };
+        let tracked = self.repositories.entry(top.to_owned()).or_insert_with(|| tracked_files(top));
+        // CI may overwrite a committed `changeme` with the real password. The text of a story is public in any case.
+        let is_overwritten =
+            tracked.modified.contains(path) && path != self.story && has_settings(path, content);
+        tracked.all.contains(path) && !is_overwritten
     }
 }
 
@@ -181,15 +191,17 @@ fn python_source(cache: &Path) -> Option<PathBuf> {
 }
 
 /// Lists the files whose changes git tracks. If git is missing or fails, there are none.
-fn tracked_files(top: &Path) -> BTreeSet<PathBuf> {
+fn tracked_files(top: &Path) -> TrackedFiles {
     let mut git = Command::new("git");
     // In a hook of git, these variables name the repository of the hook.
     git.env_remove("GIT_DIR").env_remove("GIT_INDEX_FILE").env_remove("GIT_WORK_TREE").current_dir(top);
-    git.args(["-c", "core.fsmonitor=false", "ls-files", "-z", "-v"]);
+    git.args(["-c", "core.fsmonitor=false", "ls-files", "-z", "-v", "--cached", "--modified"]);
     let listing = git.stdin(Stdio::null()).output().map(|output| output.stdout).unwrap_or_default();
+    let listing = String::from_utf8_lossy(&listing);
+    let tagged =
+        |tag: &str| listing.split('\0').filter_map(|line| Some(top.join(line.strip_prefix(tag)?))).collect();
     // A file has another tag after `--assume-unchanged` or `--skip-worktree`, with which users hide their own passwords.
-    let path = |line: &str| Some(top.join(line.strip_prefix("H ")?));
-    String::from_utf8_lossy(&listing).split('\0').filter_map(path).collect()
+    TrackedFiles { all: tagged("H "), modified: tagged("C ") }
 }
 
 #[cfg(all(test, unix))]

@@ -21,6 +21,9 @@ const PLAIN: &str = "jwt key pem secret token txt";
 /// A larger file holds data rather than settings, and masking all its values would be slow.
 const MAX_SETTINGS: usize = 64 << 10;
 
+/// The size of the largest file that is searched for values.
+const MAX_BYTES: u64 = 1 << 20;
+
 const QUOTES: [char; 2] = ['"', '\''];
 
 /// A line such as `NAME=value`, `name: value`, `name value` or `<name>value</name>`.
@@ -149,6 +152,20 @@ fn has_name_of_settings(path: &Path) -> bool {
     let is_code = path.extension().is_some_and(|own| CODE.split(' ').any(|known| own == known));
     name.starts_with(".env")
         || !is_code && name.split('.').any(|part| SETTINGS.split(' ').any(|known| part == known))
+}
+
+/// Returns the text of a file, or an empty one if the file is large or binary.
+pub(super) fn read_text(file: &Path) -> String {
+    let is_small = file.metadata().is_ok_and(|found| found.is_file() && found.len() <= MAX_BYTES);
+    let bytes = if is_small { std::fs::read(file).unwrap_or_default() } else { Vec::new() };
+    if bytes.contains(&0) { String::new() } else { String::from_utf8_lossy(&bytes).into_owned() }
+}
+
+/// Returns whether the file at `path` is one of settings, or sets a password. `content` is that file, or a copy of it.
+pub(super) fn has_settings(path: &Path, content: &Path) -> bool {
+    let mut has_values = false;
+    visit_values(path, &read_text(content), &mut |_, _| has_values = true);
+    has_values || has_name_of_settings(path)
 }
 
 /// Calls `found` with the name and the text of each value in a private file.
