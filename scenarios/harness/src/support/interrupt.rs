@@ -46,6 +46,9 @@ static FIRST_SIGNAL_AT_MS: AtomicU64 = AtomicU64::new(u64::MAX);
 /// Whether the command has taken the first signal as the regular end of its work.
 static IS_ACCEPTED: AtomicBool = AtomicBool::new(false);
 
+/// Whether the work that a signal would end in order is over.
+static IS_OVER: AtomicBool = AtomicBool::new(false);
+
 static CLOCK: OnceLock<Stopwatch> = OnceLock::new();
 
 /// Restores the earlier handlers when it is dropped.
@@ -78,6 +81,11 @@ pub fn ignore_ctrl_c() -> SignalGuard {
 pub fn listen() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| std::mem::forget(catch()));
+}
+
+/// Lets even the first signal end the process from now on. The handler stays, since process 1 ignores a signal without one.
+pub fn stop_listening() {
+    IS_OVER.store(true, SeqCst);
 }
 
 /// Returns whether a signal has arrived since [`listen`]. The caller then ends its work, and chooses the exit code.
@@ -114,9 +122,10 @@ impl Drop for SignalGuard {
 }
 
 extern "C" fn handle(signal: c_int) {
-    _ = FIRST_SIGNAL.compare_exchange(0, signal, SeqCst, SeqCst);
+    let is_first = FIRST_SIGNAL.compare_exchange(0, signal, SeqCst, SeqCst).is_ok();
     let now = CLOCK.get().map_or(0, |clock| clock.elapsed().as_millis() as u64);
-    if now.saturating_sub(FIRST_SIGNAL_AT_MS.fetch_min(now, SeqCst)) > REPETITION_MS {
+    let is_later = now.saturating_sub(FIRST_SIGNAL_AT_MS.fetch_min(now, SeqCst)) > REPETITION_MS;
+    if is_later || is_first && IS_OVER.load(SeqCst) {
         end_if_caught();
     }
 }

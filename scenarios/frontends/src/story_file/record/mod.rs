@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use clap::Args;
 use stormglass_harness::internal::{
-    CommandError, CommandResult, duration, duration_or_zero, print_note, printable, shell_word,
+    CommandError, CommandResult, duration, duration_or_zero, interrupt, print_note, printable, shell_word,
 };
 
 use self::addresses::Address;
@@ -94,6 +94,8 @@ impl Record {
         Session::new(&plan, journal, first_key, self.times)
             .and_then(|session| phases::run(&session))
             .map_err(refuse)?;
+        // The history is complete, so a signal has nothing left to wait for.
+        interrupt::stop_listening();
         plan.check.check_recording(&path, self.json)
     }
 }
