@@ -48,7 +48,10 @@ impl KeptOutputs {
         let folder = cache::private_folder()?.join(self.folder.file_name().unwrap_or_default());
         let is_full = fs::read_dir(&folder).is_ok_and(|seeds| seeds.count() >= MAX_SEEDS);
         if is_full && seed != self.first_seed && !folder.join(seed.to_string()).exists() {
-            return Err(io::Error::other(format!("{MAX_SEEDS} seeds have saved files; --seed saves it")));
+            let folder = folder.display();
+            return Err(io::Error::other(format!(
+                "{MAX_SEEDS} seeds have files in {folder}; remove it, or use --seed"
+            )));
         }
         Ok(folder)
     }
