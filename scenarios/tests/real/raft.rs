@@ -154,15 +154,19 @@ fn each_signal_ends_a_load_with_its_history_unless_it_is_ignored() {
         ]);
         command
             .args(format!("{client} load --clients 1 --pause 20ms --time 1m --history {signal}").split(' '));
-        let mut load = command.current_dir(folder).stdout(Stdio::null()).spawn().unwrap();
+        let mut load = command.current_dir(folder).stdout(Stdio::piped()).spawn().unwrap();
         for name in [ignored, signal] {
             let before = appends();
             until("further appends", || (appends() > before + 5).then_some(()));
+            // After a real hang-up, nobody reads the output.
+            if name == "HUP" && signal == "HUP" {
+                drop(load.stdout.take());
+            }
             assert!(
                 Command::new("kill").args(["-s", name, &load.id().to_string()]).status().unwrap().success()
             );
         }
-        assert!(load.wait().unwrap().success(), "{signal}");
+        assert_eq!(load.wait().unwrap().code(), Some(if signal == "HUP" { 141 } else { 0 }), "{signal}");
         assert!(fs::read_to_string(folder.join(signal)).unwrap().lines().count() > 10, "{signal}");
     }
 }

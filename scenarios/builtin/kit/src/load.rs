@@ -149,10 +149,14 @@ impl Load {
         finish(workers).await?;
         let (count, elapsed) = (answered.get(), clock.elapsed());
         let rate = count as f64 / elapsed.as_secs_f64();
-        print_line(&format!(
+        let printed = print_line(&format!(
             "{count} operations of {clients} clients in {}, {rate:.0} per second",
             span(elapsed)
-        ))?;
+        ));
+        // After a hang-up nothing can be printed. The history must be written first, and `write` then reports the error.
+        if self.history.is_none() {
+            printed?;
+        }
         Ok(count)
     }
 

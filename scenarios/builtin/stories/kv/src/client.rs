@@ -110,12 +110,16 @@ impl Client {
         };
         // From the next line on, the user may press Ctrl-C.
         interrupt::listen();
-        print_line(&format!("held as {} from {}", grant.id(), since_1970()?))?;
-        interrupt::until(sleep(hold)).await;
+        let printed = print_line(&format!("held as {} from {}", grant.id(), since_1970()?));
+        // The lock must be released even if the terminal or the pipe is gone.
+        if printed.is_ok() {
+            interrupt::until(sleep(hold)).await;
+        }
         let until = since_1970()?;
         if timeout(self.target.timeout.patience, lock.release(grant)).await.is_err() {
             return self.target.no_answer(&format!("held until {until}, perhaps longer"));
         }
+        printed?;
         print_result(&format!("released, held until {until}"), 0)
     }
 
