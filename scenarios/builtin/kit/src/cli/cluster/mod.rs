@@ -157,10 +157,12 @@ impl Cluster {
             }
         };
         let loaded = match interrupt::until(disturbed).await {
-            Some(loaded) => loaded,
-            None => {
+            Some(Ok(status)) => Ok(status),
+            // After a hang-up, a print may fail before the signal arrives. The load must still write its history.
+            ended => {
                 load.interrupt();
-                load.wait().await
+                let loaded = load.wait().await;
+                ended.unwrap_or(loaded)
             }
         };
         match loaded?.code() {
