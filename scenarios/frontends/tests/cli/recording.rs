@@ -19,6 +19,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("recording::a_killed_recording_is_valid", || with_python(a_killed_recording_is_valid)),
     ("recording::an_adapter_that_never_starts", || with_python(an_adapter_that_never_starts)),
     ("recording::signals_stop_the_first_process", || with_python(signals_stop_the_first_process)),
+    ("recording::a_signal_ends_the_check", a_signal_ends_the_check),
     ("recording::large_sets_are_rarely_read", || with_python(large_sets_are_rarely_read)),
     ("recording::examples_take_addresses", || with_python(examples_take_addresses)),
     ("recording::every_format_opens", every_format_opens),
@@ -245,4 +246,18 @@ fn every_format_opens() {
     assert!(read(&folder, "h.html").contains("was stopped before"));
     check(&second.replace("format 2", "format 3"), "").code(64).stderr("needs a later Stormglass");
     check(&second.repeat(2), "").code(64).stderr("expected one recording");
+}
+
+fn a_signal_ends_the_check() {
+    let folder = cluster(KV, "none");
+    let mut command = command(folder.path(), "record s.toml --node db=store --time 2s --recovery 0s --out h");
+    let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    // The check opens the history again, and then waits for this pipe.
+    let history = folder.path().join("h");
+    assert!(eventually(|| history.exists()));
+    finish(Command::new("sh").args(["-c", "mkfifo pipe && mv pipe h"]).current_dir(&folder)).code(0);
+    let mut writer = Command::new("timeout");
+    writer.args(["60", "sh", "-c", &format!("exec 3>h; kill {}; sleep 1", child.id())]);
+    finish(writer.current_dir(&folder)).code(0);
+    assert_eq!(child.wait().unwrap().code(), Some(143));
 }

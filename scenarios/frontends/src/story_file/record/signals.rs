@@ -1,4 +1,4 @@
-//! Lets the first Ctrl-C, SIGTERM or SIGHUP end only the workload. The second ends the command, as does any during the check.
+//! Lets the first Ctrl-C, SIGTERM or SIGHUP end only the workload. The second ends the command.
 
 use std::{io, thread};
 
