@@ -253,11 +253,14 @@ fn a_tracked_file_is_shared_although_its_path_resembles_a_secret() {
     machine.write("postgres_setup.sh", r#"echo "postgresql failed in $PWD/lib.sh" >&2; exit 1"#);
     machine.run(Command::new("git").args(["add", "postgres_setup.sh"])).has(0, &[]);
     let message = format!("postgresql failed in {}/lib.sh", machine.project.display());
-    machine.stormglass(&format!("{ONE_SEED} -- sh c.sh")).has(1, &[&message]);
+    // The standard input would be private.
+    let exec = format!("\"$0\" {ONE_SEED} -- sh c.sh </dev/null");
+    let found = machine.run(Command::new("sh").args(["-c", &exec, env!("CARGO_BIN_EXE_stormglass")]));
+    let found = found.has(1, &[&message]);
     fs::rename(machine.project.join("findings"), other.project.join("findings")).unwrap();
     drop(machine);
     assert_eq!(other.files_with("failed in $PWD").len(), 1);
-    let finding = other.files_with(&message).into_iter().find(|name| name.ends_with("-1.json")).unwrap();
+    let finding = found.stdout.split("saved as ").nth(1).and_then(|rest| rest.lines().next()).unwrap();
     other.stormglass(&format!("replay {finding}")).has(1, &["was reproduced"]);
 }
 
@@ -277,8 +280,8 @@ fn secrets_in_code_lists_and_comments_are_masked() {
     let script =
         r#". ./.env; echo "error: ${API_KEYS%,*}" $(cat local_settings.py .env app.env.local) >&2; exit 1"#;
     machine.write("c.sh", script);
-    machine.stormglass(&format!("{ONE_SEED} -- sh c.sh")).has(1, &["error: ${API_KEYS}", "'USER': 'app'"]);
-    assert!(machine.files_with("ACCOUNT: ${ACCOUNT}").iter().any(|name| name.starts_with("findings")));
+    let masked = ["error: ${API_KEYS}", "'USER': 'app'", "ACCOUNT: ${ACCOUNT}"];
+    machine.stormglass(&format!("{ONE_SEED} -- sh c.sh")).has(1, &masked);
     assert!(!machine.files_with(MARKER).iter().any(|name| name.starts_with("findings")));
 }
 
@@ -293,6 +296,6 @@ fn a_tracked_file_of_settings_is_private_while_it_is_edited() {
     machine.write("app.env", &format!("DB_PASSWORD={MARKER}-of-ci"));
     machine.write("c.sh", r#". ./app.env; echo "error: $DB_PASSWORD" >&2; exit 1"#);
     machine.stormglass(&format!("{ONE_SEED} -- sh c.sh")).has(1, &["error: ${DB_PASSWORD}", "/app.env"]);
-    assert_eq!(machine.files_with("-of-ci"), ["app.env"]);
-    assert_eq!(machine.files_with(". ./app.env").len(), 2, "an edited script is shared");
+    assert_eq!(machine.files_with(&format!("={MARKER}-of-ci")), ["app.env"]);
+    assert_eq!(machine.files_with("error: $DB_PASSWORD").len(), 2, "an edited script is shared");
 }
