@@ -3,7 +3,7 @@
 //! `serde_json` rounds what fits neither a 64-bit integer nor a float, so that two numbers could seem equal. Its feature
 //! against that would also change the crates of users. So such a number is read as a marked string.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Number, Value};
 use stormglass_checker::format::edn::Value as Edn;
 
 use crate::support::from_bytes;
@@ -21,9 +21,12 @@ pub fn read_fields(line: &[u8]) -> serde_json::Result<Map<String, Value>> {
             b'-' | b'0'..=b'9' => rest.iter().take_while(|byte| b"0123456789+-.eE".contains(byte)).count(),
             _ => 1,
         };
-        if *first != b'"' && is_long(&rest[..length]) {
+        if matches!(first, b'-' | b'0'..=b'9')
+            && let Some(number) = str::from_utf8(&rest[..length]).ok().and_then(respelled)
+        {
             marked.extend_from_slice(&line[copied..at]);
-            marked.extend(format!("\"{LONG_NUMBER}{}\"", rest[..length].escape_ascii()).bytes());
+            let json = if fits_64_bits(&number) { number } else { format!("\"{LONG_NUMBER}{number}\"") };
+            marked.extend(json.bytes());
             copied = at + length;
         }
         at += length;
@@ -48,19 +51,48 @@ pub fn to_edn(value: &Value) -> Edn {
     }
 }
 
-/// Returns whether a number has more digits than `serde_json` keeps.
-fn is_long(number: &[u8]) -> bool {
-    const EXACT_DIGITS: usize = f64::DIGITS as usize;
-    if number.len() <= EXACT_DIGITS {
-        return false;
+fn fits_64_bits(number: &str) -> bool {
+    number.parse::<i64>().is_ok() || number.parse::<u64>().is_ok()
+}
+
+/// Returns the one spelling of a number's value, unless `serde_json` arrives at that too. The checker compares the text
+/// of most numbers, and programs print the same float in many ways.
+fn respelled(number: &str) -> Option<String> {
+    /// The most significant digits that a program needs to print a float.
+    const FLOAT_DIGITS: usize = 17;
+    /// From here on, the checker does not take a float for the whole number that it equals.
+    const LARGE: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+    if fits_64_bits(number) {
+        return None;
     }
-    let text = String::from_utf8_lossy(number);
-    let mantissa = text.split(['e', 'E']).next().unwrap_or_default().trim_start_matches(['-', '0', '.']);
-    let digits = if text.contains('.') { mantissa.trim_end_matches('0') } else { mantissa };
-    digits.bytes().filter(u8::is_ascii_digit).count() > EXACT_DIGITS
-        && text.parse::<i64>().is_err()
-        && text.parse::<u64>().is_err()
-        && text.parse::<f64>().is_ok()
+    let float: f64 = number.parse().ok()?;
+    let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let all = [whole.trim_start_matches('-'), fraction].concat();
+    let digits = all.trim_matches('0');
+    if digits.len() > FLOAT_DIGITS || !number.contains(['.', 'e', 'E']) {
+        let zeros = all.len() - all.trim_end_matches('0').len();
+        let exponent = isize::from(exponent.parse::<i16>().ok()?) + zeros as isize - fraction.len() as isize;
+        let sign = if number.starts_with('-') { "-" } else { "" };
+        return Some(format!("{sign}{}", without_exponent(digits, exponent)));
+    }
+    let nearest = Number::from_f64(float)?;
+    if float.abs() >= LARGE {
+        return Some(float.to_string());
+    }
+    // `serde_json` may miss the nearest float by one bit, depending on the spelling.
+    (number.parse::<Number>().ok()? != nearest).then(|| nearest.to_string())
+}
+
+/// Writes `digits` times ten to the power of `exponent` as a decimal number.
+fn without_exponent(digits: &str, exponent: isize) -> String {
+    let places = exponent.unsigned_abs();
+    if exponent >= 0 {
+        return format!("{digits}{}", "0".repeat(places));
+    }
+    let padded = "0".repeat((places + 1).saturating_sub(digits.len())) + digits;
+    let (whole, fraction) = padded.split_at(padded.len() - places);
+    format!("{whole}.{fraction}")
 }
 
 /// Returns the length of the string with which some JSON begins, with its quotes.
@@ -77,6 +109,21 @@ fn string_length(json: &[u8]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_number_has_one_spelling() {
+        let read =
+            |number: &str| to_edn(&read_fields(format!(r#"{{"a":{number}}}"#).as_bytes()).unwrap()["a"]);
+        for (one, other) in [
+            ("1.2345678901234567e-05", "0.000012345678901234567"),
+            ("0.1", "0.10000000000000001"),
+            ("1e21", "1000000000000000000000"),
+            ("-1.0000000000000000010", "-10.00000000000000001E-1"),
+        ] {
+            assert_eq!(read(one), read(other));
+        }
+        assert_ne!(read("0.3"), read("0.30000000000000004"));
+    }
 
     #[test]
     fn a_line_keeps_its_digits_and_its_types() {
