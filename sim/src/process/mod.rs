@@ -36,7 +36,8 @@ mod wait;
 
 pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Timing, Usage};
 pub use exec::{
-    ChildEnd, Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to,
+    ChildEnd, Exit, Job, MappedCode, PipeEvent, Plumbing, Program, Stream, ThreadState, check_tracing,
+    write_cores_to,
 };
 #[doc(hidden)]
 pub use exec::{External, Guest, Launch, ProcessCode, REPORTS, container};

@@ -31,7 +31,13 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         }
         lines.push_back(Line { stream, text: text[..text.len().min(MAX_LINE)].to_vec() });
     };
-    program.on_line(keep).on_child_end(move |child| {
+    let pipelines = Rc::<RefCell<super::pipelines::Pipelines>>::default();
+    let of_exit = pipelines.clone();
+    program.on_line(keep).on_exit(move |_| drop(of_exit.take())).on_child_end(move |child| {
+        pipelines.borrow_mut().note_end(child).into_iter().for_each(|pid| log.child_handled(pid));
+        if child.exit.is_success() {
+            return;
+        }
         let mut own = SymptomReader::default();
         let shared = if child.has_printed_last { unused.take() } else { VecDeque::new() };
         let mut tests = Vec::new();
@@ -69,7 +75,8 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
             is_defect,
             is_bug,
             is_of_shell,
-            is_stage: child.is_stage,
+            is_stage: child.plumbing.is_stage,
+            is_handled: pipelines.borrow().is_examined(child.plumbing.output),
             has_failed_tests: !tests.is_empty(),
             pid: child.pid,
             parent_pid: child.parent_pid,

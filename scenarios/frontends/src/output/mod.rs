@@ -9,6 +9,7 @@ pub(crate) mod failing_stack;
 mod identity_tests;
 mod last_words;
 mod native_stacks;
+mod pipelines;
 mod requests;
 mod runners;
 pub(crate) mod sanitizers;

@@ -10,6 +10,8 @@ pub(crate) const TESTS: &[Test] = &[
         a_crash_below_a_supervisor_fails_and_other_ends_are_listed,
     ),
     ("evidence::a_pipe_hides_no_failed_assertion", a_pipe_hides_no_failed_assertion),
+    ("evidence::a_script_may_handle_a_failed_stage", a_script_may_handle_a_failed_stage),
+    ("evidence::equal_floats_are_equal", equal_floats_are_equal),
     ("evidence::long_numbers_are_not_rounded", long_numbers_are_not_rounded),
     ("evidence::a_tolerated_end_has_its_message", a_tolerated_end_has_its_message),
     (
@@ -90,6 +92,49 @@ fn a_pipe_hides_no_failed_assertion() {
         ["AUDIT || true", "out=$(AUDIT 2>&1) || true", "{ AUDIT || true; } | cat", "AUDIT 2>/dev/null | cat"]
     {
         run(TEST, &script(handled)).unwrap().code(0);
+    }
+}
+
+fn a_script_may_handle_a_failed_stage() {
+    if !has_python() {
+        return;
+    }
+    // This fails only at its first start.
+    let flaky = "/usr/bin/python3 -S -c 'import os; os.path.exists(\"a\") or (os.mkdir(\"a\"), {}[1])'";
+    for (script, code) in [
+        ("set -o pipefail; until FLAKY 2>&1 | tee -a log; do sleep 1; done", 0),
+        ("FLAKY 2> >(tee err) || true", 0),
+        ("FLAKY > >(tee log) 2>&1 || true", 0),
+        ("FLAKY 2>&1 | grep -q KeyError", 0),
+        ("FLAKY 2>&1 | tee log | grep -q ok || true", 0),
+        ("FLAKY 2>&1 | grep -v noise", 1),
+        ("FLAKY 2>&1 | grep Error | tee log", 1),
+    ] {
+        let script = script.replace("FLAKY", flaky);
+        let Some(ran) = run("[[client]]\nname = 'c'\nrun = ['bash', 'c.sh']\n", &script) else { return };
+        ran.code(code);
+        run(&NODE.replace("'sh'", "'bash'"), &format!("{script}; echo up; sleep 999")).unwrap().code(code);
+    }
+}
+
+fn equal_floats_are_equal() {
+    let toml = "[[node]]\nname = 'db'\nrun = 'sleep 999'\n[[client]]\nname = 'c'\nrun = 'sh c.sh'\n\
+                [check]\nmodel = 'register'";
+    for (written, read, code) in [
+        ("1.2345678901234567e-05", "0.000012345678901234567", 0),
+        ("0.30000000000000004", "3.0000000000000004e-1", 0),
+        ("0.1", "0.10000000000000001", 0),
+        ("1e21", "1000000000000000000000", 0),
+        ("-1.0000000000000000010", "-10.00000000000000001E-1", 0),
+        ("0.3", "0.30000000000000004", 1),
+        ("1e21", "1000000000000000000001", 1),
+    ] {
+        let script = format!(
+            r#"echo '{{"op":"write","key":0,"value":{written}}}'; sleep 1; echo '{{"return":true}}'
+            echo '{{"op":"read","key":0}}'; sleep 1; echo '{{"output":{read}}}'"#
+        );
+        let Some(ran) = run(toml, &script) else { return };
+        ran.code(code);
     }
 }
 

@@ -131,6 +131,16 @@ impl ProcessLog {
         self.with_record(|process| process.current_start(record.at).children.push(record));
     }
 
+    /// Records that the script has dealt with the failure of this descendant.
+    pub fn child_handled(&self, pid: i32) {
+        self.with_record(|process| {
+            let mut children = process.starts.last_mut().into_iter().flat_map(|start| &mut start.children);
+            if let Some(record) = children.rfind(|record| record.child.pid == pid) {
+                record.child.is_handled = true;
+            }
+        });
+    }
+
     /// Sets the callback that reads the running process's last error. If the process gets stuck, that error becomes
     /// part of the failure's signature.
     pub fn read_last_error_with(&self, read: impl Fn() -> Option<String> + 'static) {

@@ -24,6 +24,8 @@ pub(super) struct Channel {
     pub(super) inode: AnonymousInode,
     /// Whether `fstat` shows a terminal.
     pub(super) flushes_lines: Cell<bool>,
+    /// The number by which the test knows it, once it has heard of it.
+    pub(super) number: Cell<Option<u64>>,
     pages: RefCell<VecDeque<Page>>,
     capacity: Cell<usize>,
     readers: Cell<usize>,
@@ -56,6 +58,7 @@ impl Channel {
             fifo,
             inode: AnonymousInode::default(),
             flushes_lines: Cell::default(),
+            number: Cell::default(),
             pages: RefCell::default(),
             capacity: Cell::new(DEFAULT_PAGES),
             readers: Cell::default(),

@@ -10,5 +10,6 @@ pub(crate) const UNSYNC_SYMBOL: &[u8] = b"_ZNSt8ios_base15sync_with_stdioEb";
 pub(crate) fn asks_at_start(program: &[u8]) -> bool {
     let name = program.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
     name.strip_prefix(b"ruby")
+        .or_else(|| name.strip_prefix(b"perl"))
         .is_some_and(|version| version.iter().all(|it| matches!(it, b'0'..=b'9' | b'.')))
 }

@@ -7,8 +7,8 @@ use super::machine::{Machine, run_first};
 use super::streams::Streams;
 use super::thread::Thread;
 use crate::linux::kernel::{Kernel, Process, Result};
-use crate::process::Exit;
 use crate::process::exec::Handle;
+use crate::process::{Exit, PipeEvent};
 
 /// Creates the process of a job.
 pub(super) type NewSession = Box<dyn Fn(&Kernel) -> Rc<Process>>;
@@ -70,13 +70,20 @@ impl Machine {
         self.job_of(process).as_ref().map_or(&self.handle, |job| &job.handle).program.role.clone()
     }
 
-    /// Reports a failed process to the job in whose session it ran, or else to the node's program,
+    /// Reports the end of a process to the job in whose session it ran, or else to the node's program,
     /// which has the streams `main`.
     pub(super) fn report_child(&self, main: &Streams, process: &Rc<Process>, exit: Exit) {
         match self.job_of(process) {
             Some(job) if Rc::ptr_eq(&job.process, process) => {}
             Some(job) => job.streams.report_child(&self.kernel, process, exit),
             None => main.report_child(&self.kernel, process, exit),
+        }
+    }
+
+    /// Reports what a process has done with pipes, to the same program as [`Machine::report_child`].
+    pub(super) fn report_pipes(&self, main: &Streams, process: &Process, events: &[PipeEvent]) {
+        if !events.is_empty() {
+            self.job_of(process).as_ref().map_or(main, |job| &job.streams).report_pipes(events);
         }
     }
 

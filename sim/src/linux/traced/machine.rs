@@ -264,6 +264,7 @@ impl Machine {
 
     pub(super) fn deliver_output(&self, writer: &Process) {
         if !self.is_down() {
+            self.report_pipes(&self.streams, writer, &self.kernel.take_pipe_events(writer));
             self.streams.deliver(Some(writer.pid));
             self.deliver_output_of_jobs(writer);
         }
@@ -332,11 +333,18 @@ impl Machine {
         let note = absent.clone().map(|features| {
             format!("{}{}", crate::process::UNSUPPORTED_NOTE, Vec::from_iter(features).join("; "))
         });
+        if let Exit::Code(_) = exit {
+            self.report_pipes(
+                &self.streams,
+                process,
+                &[crate::process::PipeEvent::Exited { pid: process.pid }],
+            );
+        }
         if !self.is_first(process) {
             if let Some(features) = absent {
                 self.absent.borrow_mut().entry(process.family.parent.get()).or_default().extend(features);
             }
-            if !exit.is_success() && exit != Exit::Stopped {
+            if exit != Exit::Stopped {
                 self.report_child(&self.streams, process, exit);
             }
             self.end_other_threads(process);

@@ -9,7 +9,7 @@ use crate::engine::with_world;
 use crate::guard::output::Standard;
 use crate::linux::kernel::{Kernel, OuterEnd, Process};
 use crate::process::exec::Handle;
-use crate::process::{ChildEnd, Exit, Stream};
+use crate::process::{ChildEnd, Exit, PipeEvent, Stream};
 use crate::{NodeId, guard};
 
 /// The number of lines that the message of a failure has, and the most bytes of each.
@@ -90,20 +90,28 @@ impl Streams {
             .for_each(|output| self.end_line(output));
     }
 
-    /// Tells the test that a descendant of the program with these streams has failed.
+    /// Tells the test that a descendant of the program with these streams has ended.
     pub(super) fn report_child(&self, kernel: &Kernel, child: &Process, exit: Exit) {
-        let piped = kernel.take_piped_output(child);
+        let plumbing = kernel.plumbing(child);
         let end = ChildEnd {
             name: child.name(),
+            command_line: child.own_command_line(),
             pid: child.pid,
+            last_pid: kernel.last_pid(),
             parent: kernel.parent_name(child),
             parent_pid: child.family.parent.get(),
             exit,
             has_printed_last: self.last_writer.get() == Some(child.pid),
-            is_stage: piped.as_ref().is_some_and(|piped| piped.is_stage),
-            piped_output: piped.map(|piped| piped.tails),
+            plumbing,
+            piped_output: plumbing.output.map(|_| child.take_tails()),
         };
         guard::inside(|| self.handle.program.on_child_end.iter().for_each(|observer| observer(&end)));
+    }
+
+    pub(super) fn report_pipes(&self, events: &[PipeEvent]) {
+        for observer in &self.handle.program.on_pipe_event {
+            guard::inside(|| events.iter().for_each(&**observer));
+        }
     }
 
     /// Adds a line of the simulator to the standard error of a program that has ended.

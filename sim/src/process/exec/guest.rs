@@ -72,6 +72,7 @@ impl World {
         program.on_line.clear();
         program.on_exit.clear();
         program.on_child_end.clear();
+        program.on_pipe_event.clear();
         program.other_programs.push(own.path.clone());
         (program.is_strict, program.is_guest) = (false, true);
         program.name = own.path.with_file_name(name);

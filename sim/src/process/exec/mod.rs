@@ -1,5 +1,6 @@
 //! Executables as nodes: what a test sees of them. [`traced`] runs them.
 
+mod descendants;
 mod external;
 mod guest;
 mod handle;
@@ -8,11 +9,12 @@ mod job;
 mod program;
 
 pub use crate::model::exit::Exit;
+pub use descendants::{ChildEnd, PipeEvent, Plumbing};
 pub use external::{External, Launch};
 pub use guest::Guest;
 pub use inspection::{MappedCode, ProcessCode, ThreadState};
 pub use job::Job;
-pub use program::{ChildEnd, Program, Stream};
+pub use program::{Program, Stream};
 
 pub use crate::model::container::{self, REPORTS};
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::Exit;
 use super::container::{Container, ReportReader};
 use super::inspection::{Locate, ThreadState};
+use super::{ChildEnd, PipeEvent};
 use crate::process::Options;
 use crate::{guard, inputs};
 
@@ -25,23 +26,8 @@ pub enum Stream {
     Stderr,
 }
 
-/// The unsuccessful end of a process that a program has started, directly or not.
-#[doc(hidden)]
-pub struct ChildEnd {
-    pub name: String,
-    pub pid: i32,
-    pub parent: Option<String>,
-    pub parent_pid: i32,
-    pub exit: Exit,
-    /// Whether the program's latest output came from this process.
-    pub has_printed_last: bool,
-    /// Whether its parent has made it a stage of a pipeline, other than the last.
-    pub is_stage: bool,
-    /// The ends of its own standard output and error, if one of them goes into a pipeline.
-    pub piped_output: Option<[Vec<u8>; 2]>,
-}
-
 type ChildObserver = Rc<dyn Fn(&ChildEnd)>;
+type PipeObserver = Rc<dyn Fn(&PipeEvent)>;
 type Reader = Rc<dyn Fn(Stream, &[u8])>;
 type SignalObserver = Rc<dyn Fn(i32, &ThreadState)>;
 
@@ -73,6 +59,7 @@ pub struct Program {
     pub(crate) locate: Option<Locate>,
     pub(crate) on_fatal_signal: Vec<SignalObserver>,
     pub(crate) on_child_end: Vec<ChildObserver>,
+    pub(crate) on_pipe_event: Vec<PipeObserver>,
     pub(crate) memory: u64,
     pub(crate) is_strict: bool,
     pub(crate) flushes_lines: bool,
@@ -128,6 +115,7 @@ impl Program {
             locate: None,
             on_fatal_signal: Vec::new(),
             on_child_end: Vec::new(),
+            on_pipe_event: Vec::new(),
             memory: 4 << 30,
             is_strict: false,
             flushes_lines: false,
@@ -260,7 +248,7 @@ impl Program {
         Program { may_use_debug_registers: false, ..self }
     }
 
-    /// Makes glibc, libstdc++ and Ruby flush the standard output after each line, also in a pipeline. The program still
+    /// Makes glibc, libstdc++, Perl and Ruby flush the standard output after each line, also in a pipeline. The program still
     /// finds no terminal there.
     #[doc(hidden)]
     pub fn flushing_lines(self) -> Program {
@@ -293,11 +281,17 @@ impl Program {
         self
     }
 
-    /// Calls `observer` whenever a descendant of this program ends with a signal or an exit code
-    /// other than 0.
+    /// Calls `observer` whenever a descendant of this program ends, unless the test has stopped it.
     #[doc(hidden)]
     pub fn on_child_end(mut self, observer: impl Fn(&ChildEnd) + 'static) -> Program {
         self.on_child_end.push(Rc::new(observer));
+        self
+    }
+
+    /// Tells `observer` how the processes of this program use pipes, if it is [`flushing_lines`](Program::flushing_lines).
+    #[doc(hidden)]
+    pub fn on_pipe_event(mut self, observer: impl Fn(&PipeEvent) + 'static) -> Program {
+        self.on_pipe_event.push(Rc::new(observer));
         self
     }
 

@@ -179,16 +179,19 @@ fn is_defect_behind_pipe(process: &Process, ChildRecord { child, prior_fault, ..
         let all = process.starts.iter().flat_map(|start| &start.children);
         all.map(|record| &record.child).find(|other| other.pid == child.parent_pid)
     };
+    let with_wrappers = || std::iter::successors(Some(child), failed_parent);
     is_defect
         && !process.expects(&child.name)
         && !is_excused(*prior_fault, child.exit, child.is_bug)
         && !is_reported()
-        && std::iter::successors(Some(child), failed_parent).any(|it| it.is_stage && it.is_of_shell)
+        && with_wrappers().any(|it| it.is_stage && it.is_of_shell)
+        && !with_wrappers().any(|it| it.is_handled)
 }
 
 /// Returns whether a descendant of a node's program has aborted or shown a defect, and no fault explains that.
 fn is_defect_of_child(process: &Process, record: &ChildRecord) -> bool {
-    let is_defect = record.child.is_defect || record.child.exit == Exit::Signal(SIGABRT);
+    let is_defect =
+        record.child.is_defect && !record.child.is_handled || record.child.exit == Exit::Signal(SIGABRT);
     is_defect
         && process.is_of_node()
         && !is_excused(record.prior_fault, record.child.exit, record.child.is_bug)

@@ -126,6 +126,8 @@ pub struct ChildExit {
     pub is_of_shell: bool,
     /// Whether it is a stage of a pipeline, other than the last.
     pub is_stage: bool,
+    /// Whether it wrote into a pipeline, and its script has tried it again with success, or has examined its output.
+    pub is_handled: bool,
     /// Whether it has reported failed tests.
     pub has_failed_tests: bool,
     /// Its process id.

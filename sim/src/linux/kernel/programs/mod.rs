@@ -36,6 +36,8 @@ pub(super) struct Programs {
     processes: RefCell<BTreeMap<pid_t, Rc<Process>>>,
     /// The last pid or tid.
     last_pid: Cell<pid_t>,
+    /// The last number that a pipe has got.
+    last_pipe: Cell<u64>,
     /// The user of the first process.
     pub(super) user: Cell<u32>,
     /// The number of CPUs that executables see. For linked processes it stays 0, which is reported

@@ -8,6 +8,7 @@ use crate::linux::kernel::file::{File, Kind};
 use crate::linux::kernel::pipe::Channel;
 use crate::linux::kernel::{Kernel, Process};
 use crate::linux::quirks::buffering;
+use crate::process::{PipeEvent, Plumbing};
 
 /// The number of bytes that are kept of the end of each output.
 const TAIL: usize = 16 << 10;
@@ -18,18 +19,20 @@ pub(crate) struct OutputRecord {
     pub(crate) flushes_lines: Cell<bool>,
     /// Whether its program is about to choose a buffering by asking for a terminal.
     will_ask: Cell<bool>,
-    /// The pipes that were its standard output and error when its program began. Many close these before they exit.
-    pipes: RefCell<Vec<Rc<Channel>>>,
-    /// The ends of what it has written to these two.
+    /// The pipes that were its standard input and output when its program began. Many close these before they exit.
+    pipes: RefCell<[Option<Rc<Channel>>; 2]>,
+    /// The ends of what it has written to its standard output and error.
     tails: RefCell<[Vec<u8>; 2]>,
+    /// Whether it has begun a program, and the test has not heard of that yet.
+    has_begun: Cell<bool>,
+    /// Its writes to pipes of which the test has not heard yet.
+    writes: RefCell<Vec<PipeWrite>>,
 }
 
-/// The output of a process that is part of a pipeline.
-pub(crate) struct PipedOutput {
-    /// Whether its parent has set up the pipe, rather than passing on its own output.
-    pub(crate) is_stage: bool,
-    /// The ends of its standard output and error.
-    pub(crate) tails: [Vec<u8>; 2],
+struct PipeWrite {
+    pipe: Rc<Channel>,
+    is_stdout: bool,
+    bytes: Vec<u8>,
 }
 
 impl OutputRecord {
@@ -43,6 +46,10 @@ impl OutputRecord {
     }
 
     pub(in crate::linux::kernel) fn note_write(&self, fd: Fd, file: &File, bytes: &[u8]) {
+        if let (1 | 2, Kind::Pipe(pipe), true) = (fd.0, &file.kind, self.flushes_lines.get()) {
+            let write = PipeWrite { pipe: pipe.channel.clone(), is_stdout: fd.0 == 1, bytes: bytes.to_vec() };
+            self.writes.borrow_mut().push(write);
+        }
         // What goes to `/dev/null` was discarded on purpose.
         if matches!(fd.0, 1 | 2) && !matches!(file.kind, Kind::Device(_)) {
             let tail = &mut self.tails.borrow_mut()[fd.0 as usize - 1];
@@ -59,7 +66,8 @@ impl Process {
     pub(super) fn begin_output(&self) {
         let output = &self.family.output;
         output.will_ask.set(output.flushes_lines.get() && buffering::asks_at_start(&self.program()));
-        output.pipes.replace(self.output_pipes());
+        output.pipes.replace([0, 1].map(|fd| self.pipe_at(fd)));
+        output.has_begun.set(output.flushes_lines.get());
         output.tails.take();
     }
 
@@ -69,23 +77,68 @@ impl Process {
         Some(pipe.channel.clone())
     }
 
-    fn output_pipes(&self) -> Vec<Rc<Channel>> {
-        [1, 2].into_iter().filter_map(|fd| self.pipe_at(fd)).collect()
+    /// Returns the pipe that is its standard input or output, or was before it closed that.
+    fn standard_pipe(&self, fd: i32) -> Option<Rc<Channel>> {
+        self.pipe_at(fd).or_else(|| self.family.output.pipes.borrow()[fd as usize].clone())
+    }
+
+    /// Takes the ends of its standard output and error.
+    pub(crate) fn take_tails(&self) -> [Vec<u8>; 2] {
+        self.family.output.tails.take()
+    }
+
+    /// Returns the arguments of its program, each followed by a zero byte, unless it is only a copy of its parent.
+    pub(crate) fn own_command_line(&self) -> Option<Vec<u8>> {
+        self.family.has_executed.get().then(|| self.command_line.borrow().clone())
     }
 }
 
 impl Kernel {
-    /// Takes the output of a process, if that is the input of another one. A shell reads the output of `$(…)` from
-    /// another fd, and to its end.
-    pub(crate) fn take_piped_output(&self, process: &Process) -> Option<PipedOutput> {
-        let output = &process.family.output;
-        let mut pipes = [output.pipes.take(), process.output_pipes()].concat();
-        let inputs = Vec::from_iter(self.programs.all().iter().filter_map(|other| other.pipe_at(0)));
-        let is_among = |pipe: &Rc<Channel>, all: &[Rc<Channel>]| all.iter().any(|it| Rc::ptr_eq(it, pipe));
-        pipes.retain(|pipe| is_among(pipe, &inputs) || !pipe.has_reader());
-        let of_parent = self.programs.get(process.family.parent.get()).map(|parent| parent.output_pipes());
-        let is_stage =
-            of_parent.is_some_and(|of_parent| pipes.iter().any(|pipe| !is_among(pipe, &of_parent)));
-        (!pipes.is_empty()).then(|| PipedOutput { is_stage, tails: output.tails.take() })
+    pub(crate) fn last_pid(&self) -> i32 {
+        self.programs.last_pid.get()
+    }
+
+    fn number_of(&self, pipe: &Channel) -> u64 {
+        pipe.number.get().unwrap_or_else(|| {
+            self.programs.last_pipe.update(|last| last + 1);
+            pipe.number.set(Some(self.programs.last_pipe.get()));
+            self.programs.last_pipe.get()
+        })
+    }
+
+    /// Returns the place of a process in a pipeline.
+    pub(crate) fn plumbing(&self, process: &Process) -> Plumbing {
+        let has = |other: &Process, fd, pipe: &Rc<Channel>| {
+            other.pipe_at(fd).is_some_and(|own| Rc::ptr_eq(&own, pipe))
+        };
+        // A shell reads the output of `$(…)` from another fd, and the reader in `> >(…)` is a child of the writer. The
+        // script gets the exit code in both cases.
+        let is_of_pipeline = |pipe: &Rc<Channel>| {
+            let reads = |other: &Rc<Process>| other.family.parent.get() != process.pid && has(other, 0, pipe);
+            !pipe.has_reader() || self.programs.all().iter().any(reads)
+        };
+        let output = process.standard_pipe(1).filter(is_of_pipeline);
+        let parent = self.programs.get(process.family.parent.get());
+        let is_stage = (output.as_ref().zip(parent))
+            .is_some_and(|(pipe, parent)| !has(&parent, 1, pipe) && !has(&parent, 2, pipe));
+        let [input, output] =
+            [process.standard_pipe(0), output].map(|pipe| pipe.map(|pipe| self.number_of(&pipe)));
+        Plumbing { input, output, is_stage }
+    }
+
+    /// Takes what a process has done with pipes since the last call, if it is made to write each line at once.
+    pub(crate) fn take_pipe_events(&self, process: &Process) -> Vec<PipeEvent> {
+        let (record, pid) = (&process.family.output, process.pid);
+        let mut events = Vec::new();
+        for PipeWrite { pipe, is_stdout, bytes } in record.writes.take() {
+            events.push(PipeEvent::Wrote { pid, pipe: self.number_of(&pipe), is_stdout, bytes });
+        }
+        if record.has_begun.take() {
+            let [input, output] =
+                [0, 1].map(|fd| process.standard_pipe(fd).map(|pipe| self.number_of(&pipe)));
+            // Writes in the same turn are those of the new program, or else are taken for them.
+            events.insert(0, PipeEvent::Began { pid, name: process.name(), input, output });
+        }
+        events
     }
 }

@@ -9,6 +9,7 @@ use crate::linux::kernel::descriptors::Descriptor;
 use crate::linux::kernel::file::{File, IN, Kind};
 use crate::linux::kernel::pipe::{Channel, Pipe};
 use crate::linux::kernel::{Kernel, Process};
+use crate::process::PipeEvent;
 
 /// The test's end of a standard stream. Nothing here waits.
 pub(crate) struct OuterEnd(Rc<File>);
@@ -17,6 +18,7 @@ impl OuterEnd {
     /// Makes a standard stream of a process a pipe.
     pub(crate) fn connect(process: &Process, number: c_int) -> OuterEnd {
         let channel = Channel::new(None);
+        channel.number.set((number != 0).then_some(PipeEvent::PROGRAM_OUTPUT));
         let [reader, writer] = [libc::O_RDONLY, libc::O_WRONLY].map(|access| channel.open(access));
         let (file, outer) = if number == 0 { (reader, writer) } else { (writer, reader) };
         process.descriptors.borrow_mut().insert(number, Descriptor { file, close_on_exec: false });
