@@ -55,15 +55,30 @@ fn no_buffer_hides_a_line() {
         "./cc WORD | sed s/x/y/ | cat",
         "./c++ WORD",
         "perl -E 'say -t STDOUT ? die : q(WORD); sleep 999' | cat",
+        "perl -T -E 'say q(WORD); sleep 999'",
+        "env -i perl -E 'say q(WORD); sleep 999'",
         // This stands for Ruby, which asks once in order to choose its buffering.
         "cp /bin/sh ruby3.1; ./ruby3.1 -c '[ -t 1 ] && [ ! -t 1 ] && echo WORD; sleep 999'",
     ] {
         run(&script.replace("WORD", "CORRUPT")).code(1).stdout("CORRUPT");
         run(&script.replace("WORD", "fine")).code(0);
     }
-    run("perl -e '$| = 0; print qq(fine\\n) for 1..2000; print qq(CORRUPT\\n); sleep 999'")
-        .code(3)
-        .stdout("db keeps its output in a buffer");
+    // A new layer has a buffer that nothing turns off.
+    let buffered =
+        "perl -e 'binmode STDOUT, $_ for qw(:pop :perlio); $| = 0; print qq(fine\\n) for 1..2000; sleep 999'";
+    for script in [buffered, &format!("{buffered} | sed s/^/db:/"), "(echo CORRUPT; sleep 999) | sort"] {
+        run(script).code(3).stdout("db keeps its output in a buffer");
+    }
+    for script in [
+        "printf %2000s x >conf; cat conf; exec sleep 999",
+        "printf %2000s x >conf; (cat conf; sleep 999) | tee log",
+        "(echo fine; sleep 999) | sort",
+        "(echo CORRUPT; sleep 999) | sort >log",
+        "(echo CORRUPT; sleep 999) | grep -v CORRUPT",
+        "echo CORRUPT | wc -l; sleep 999",
+    ] {
+        run(script).code(0);
+    }
 }
 
 fn each_rule_holds_and_fails() {

@@ -36,6 +36,13 @@ struct ConflictingLines {
     later: MatchedLine,
 }
 
+impl CompiledInvariant {
+    /// Returns whether this line alone violates the invariant.
+    pub fn forbids(&self, line: &str) -> bool {
+        matches!(self.invariant.rule, InvariantRule::AtMost { lines: 0, .. }) && self.pattern.is_match(line)
+    }
+}
+
 /// The state of one invariant in a run.
 pub struct InvariantMonitor {
     stage: Stage,
