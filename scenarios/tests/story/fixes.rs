@@ -57,13 +57,14 @@ fn every_command_withdraws_a_fix_when_it_sees_the_bug_again() {
 }
 
 #[test]
-fn a_verified_fix_costs_half_the_runs_until_the_bug_is_back() {
+fn a_verified_fix_costs_fewer_runs_until_the_bug_is_back() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     find(folder, "BUG=2");
     let whole = test(folder, &[]).has(0, &[]).after("not seen in").to_owned();
     let runs: u64 = whole.split(' ').next().unwrap().parse().unwrap();
-    test(folder, &[]).has(0, &["verified before", &format!("and {} similar runs", runs.div_ceil(2))]);
+    let again = test(folder, &[]).has(0, &["verified before"]).after("runs, and").to_owned();
+    assert!(again.split(' ').next().unwrap().parse::<u64>().unwrap() < runs.div_ceil(2), "{again}");
     let campaign = "stormglass fuzz story/fixes/has_a_rare_bug --seeds 1 --corpus stormglass-corpus -v";
     let ran = run(folder, &Vec::from_iter(campaign.split(' '))).has(0, &["verified"]);
     assert!(!ran.text.contains("not shown"), "{}", ran.text);

@@ -46,6 +46,14 @@ impl Reproduction {
         // Choose the smallest n for which that bound is at most `RISK`.
         (self.failed > 0).then(|| (-RISK.ln() / rate).ceil() as u64)
     }
+
+    /// Returns how many tries see a fixed bug return in nine of ten builds, or `None` without a rate.
+    pub(crate) fn regression_tries(&self) -> Option<u64> {
+        // The sample may have been lucky, so one standard error is taken off its failures.
+        let failed = self.failed as f64;
+        let rate = (failed - failed.sqrt()).max(failed / MARGIN) / (self.tries as f64 + 2.0);
+        (self.failed > 0).then(|| (std::f64::consts::LN_10 / rate).ceil() as u64)
+    }
 }
 
 #[cfg(test)]
@@ -59,5 +67,12 @@ mod tests {
             [needed(8, 8), needed(1, 1), needed(8, 40), needed(0, 200)],
             [Some(18), Some(42), Some(73), None]
         );
+    }
+
+    #[test]
+    fn a_better_sample_needs_less_margin() {
+        let runs =
+            |failed, tries| Reproduction { failed, tries, ..Reproduction::default() }.regression_tries();
+        assert_eq!([runs(1, 23), runs(8, 198), runs(0, 200)], [Some(173), Some(90), None]);
     }
 }

@@ -287,8 +287,8 @@ pub(crate) fn verify_kept(
         record.conclude(&status, &baseline);
         return Ok(status);
     };
-    // If n runs miss a bug with a probability of 1 %, half as many do with 10 %. Without a rate, n is the user's choice.
-    let goal = baseline.needed_tries().unwrap_or(passed_before).div_ceil(2).max(MIN_REGRESSION_RUNS);
+    // Without a rate, the user has chosen n. If n runs miss a bug with a probability of 1 %, half as many do with 10 %.
+    let goal = baseline.regression_tries().unwrap_or(passed_before.div_ceil(2)).max(MIN_REGRESSION_RUNS);
     let (count, passed) = record.progress(&baseline);
     let mut runs = VerificationRuns { count, passed, ..VerificationRuns::default() };
     let indices = count..count.saturating_add(goal.max(BLIND_TRIES).saturating_mul(MAX_WASTE));
