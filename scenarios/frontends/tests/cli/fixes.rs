@@ -134,16 +134,22 @@ fn a_corpus_measures_a_finding_or_is_undecided() {
     let fuzz =
         |options: &str| call(folder, &format!("fuzz s.toml --from 1 --seeds 1 --corpus findings {options}"));
     fuzz("--findings new -v").code(0).stderr("it failed in 8 of");
+    fuzz("--findings new -v").code(0).stderr("and 10 similar runs");
     fs::remove_file(folder.join("findings/f.fix")).unwrap();
     fs::remove_dir_all(folder.join("findings/stormglass-inputs")).unwrap();
-    fuzz("--findings new").code(3).stdout("1 pass, but are not shown to be fixed").stderr("--tries N");
+    fuzz("--findings new --junit r.xml")
+        .code(3)
+        .stdout("1 pass, but are not shown to be fixed")
+        .stderr("--tries N");
+    let xml = fs::read_to_string(folder.join("r.xml")).unwrap();
+    assert!(xml.contains("<failure message=\"undecided") && !xml.contains("<skipped"), "{xml}");
 
     // A bug that is listed as open, among all findings of earlier campaigns, needs no proof of a fix.
     fs::write(folder.join("c.sh"), "exit 3").unwrap();
     let failed = call(folder, "fuzz s.toml --from 1 --seeds 1 --findings new -v");
     fs::write(folder.join("known"), crate::known::suggested_lines(&failed)).unwrap();
     fs::write(folder.join("c.sh"), "true").unwrap();
-    fuzz("--known known").code(0);
+    fuzz("--known known").code(0).stdout("not run: its similar runs");
 }
 
 fn another_symptom_is_no_fix() {

@@ -157,9 +157,10 @@ fn the_corpus_is_never_excused_and_never_silent() {
     fs::write(folder.join("c.sh"), "exit 0").unwrap();
     let skips = |story: &str, why: &str, code| {
         let line = format!("corpus/bug.json: {why}");
+        let element = if why == "undecided" { "failure" } else { "skipped" };
         call(folder, &format!("fuzz {story} --from 1 --seeds 1 {options}")).code(code).stdout(&line);
         let xml = fs::read_to_string(folder.join("r.xml")).unwrap();
-        assert!(xml.contains(&format!("<skipped message=\"{why}")) && xml.contains("bug.json"), "{xml}");
+        assert!(xml.contains(&format!("<{element} message=\"{why}")) && xml.contains("bug.json"), "{xml}");
         call(folder, "merge r.json").code(code).stdout(&line);
     };
     // Without its recorded programs, the finding cannot be measured.

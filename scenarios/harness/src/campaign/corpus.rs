@@ -120,7 +120,16 @@ impl Corpus {
                 let SavedRun { summary, until_ns, .. } = finding.clone();
                 on_failure(finding, SavedRun { summary, until_ns, ..run })?;
             }
+            // A bug that is listed as open needs no proof of a fix.
+            let is_listed = |failure: &&Failure| known.entry(failure, &finding.story).is_some();
+            let is_open = !has_fixed_bugs && finding.failures().iter().all(is_listed);
             if !recurs && may_be_stale(finding) {
+                if is_open && lacks_rate(finding, path) {
+                    let why = "its similar runs, since it is listed as known and has no failure rate";
+                    self.unverified
+                        .insert(path.display().to_string(), Remark::FindingNotRun { why }.to_string());
+                    continue;
+                }
                 let status = try_similar_runs(finding, path, stories, pool)?;
                 let is_fixed = status.is_fixed();
                 if self.is_verbose || !is_fixed {
@@ -131,9 +140,7 @@ impl Corpus {
                     on_failure(finding, failed_run.clone())?;
                 } else if !is_fixed {
                     undecided.insert(path.display().to_string(), status.to_string());
-                    // A bug that is listed as open needs no proof of a fix.
-                    let is_listed = |failure: &&Failure| known.entry(failure, &finding.story).is_some();
-                    if has_fixed_bugs || !finding.failures().iter().all(is_listed) {
+                    if !is_open {
                         self.undecided_stories.insert(finding.story.clone());
                     }
                 }
@@ -176,6 +183,12 @@ fn json_files(folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
 /// Returns whether a replay could pass although the finding's bug is still there, because the code may have changed.
 fn may_be_stale(finding: &SavedRun) -> bool {
     finding.is_of_system_failure() && !finding.is_of_this_program()
+}
+
+/// Returns whether a finding would have to be measured before its fix could be verified.
+fn lacks_rate(finding: &SavedRun, path: &Path) -> bool {
+    stored_rate(finding, path).is_vague()
+        || !finding.is_of_this_build() && finding.profile().is_loaded_from_file()
 }
 
 /// Returns whether a failure in the replay of `finding` must be reported.

@@ -8,7 +8,7 @@ use anstream::adapter::strip_str;
 use super::publish::plain_failure;
 use super::status::OverallStatus;
 use super::{Overview, StoryOverview};
-use crate::outcome::Verdict;
+use crate::outcome::{Remark, Verdict};
 
 /// The result of one story or history.
 #[derive(Default)]
@@ -65,8 +65,13 @@ pub(crate) fn junit(overview: &Overview<'_>) -> String {
     } else if !result.is_complete() {
         cases.push(without_runs("merge", "every part has finished", CaseElement::Failure, obstacles));
     }
+    // An undecided finding that is listed as known does not keep the campaign from passing.
+    let is_undecided = result.stories.iter().any(|tally| tally.has_unverified_finding);
+    let not_run = Remark::FindingNotRun { why: "" }.to_string();
     for (file, why) in &result.corpus_skipped {
-        cases.push(without_runs("corpus", file, CaseElement::Skipped, why.clone()));
+        let has_failed = is_undecided && !why.starts_with(&not_run);
+        let element = if has_failed { CaseElement::Failure } else { CaseElement::Skipped };
+        cases.push(without_runs("corpus", file, element, why.clone()));
     }
     let mut properties = vec![SuiteProperty { name: "seeds", value: overview.seeds() }];
     properties

@@ -77,7 +77,7 @@ pub(crate) struct StoryTally {
     pub(crate) corpus_failures: BTreeMap<String, RunResult>,
     /// Whether a finding of the corpus has not run because its story is gone, or is not shown to be fixed.
     #[serde(default, rename = "corpus_orphaned", skip_serializing_if = "is_default")]
-    pub(super) has_unverified_finding: bool,
+    pub(crate) has_unverified_finding: bool,
     /// The known failures that occurred: for each signature key, the reason in the `--known` file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, String>,
