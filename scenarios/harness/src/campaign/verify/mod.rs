@@ -401,7 +401,9 @@ impl VerificationRuns {
     ) {
         self.count += 1;
         let is_old = |failure: &Failure| {
-            outcome.rules.knows(failure) || failure.ids().any(|id| baseline.others.contains(&id))
+            // An earlier version may have measured the baseline.
+            let mut ids = failure.ids().chain(failure.former_ids());
+            outcome.rules.knows(failure) || ids.any(|id| baseline.others.contains(&id))
         };
         let has_new = outcome.failures.iter().any(|failure| failure.verdict.is_failure() && !is_old(failure));
         let had_faults = finding.expected.as_ref().is_some_and(|run| !run.tested.faults.is_empty());
