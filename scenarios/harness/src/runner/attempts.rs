@@ -81,7 +81,7 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
     }
 }
 
-/// Repeats a run to record where the futures of a possible deadlock wait, or which function has caused a panic within std.
+/// Repeats a run to record where the futures of a possible deadlock wait, or which function has caused a panic in a library.
 /// The repetition counts if it is the same run.
 fn with_places(
     host: &mut dyn Host,
@@ -91,12 +91,15 @@ fn with_places(
     first: RunResult,
     lacks_places: bool,
 ) -> RunResult {
-    let request = if lacks_places {
-        RunRequest { locates_futures: true, ..request.clone() }
-    } else if first.failures.iter().any(Failure::lacks_caller) {
-        RunRequest { captures_stacks: true, is_silent: true, ..request.clone() }
-    } else {
+    let lacks_caller = first.failures.iter().any(Failure::lacks_caller);
+    if !lacks_places && !lacks_caller {
         return first;
+    }
+    let request = RunRequest {
+        locates_futures: request.locates_futures || lacks_places,
+        captures_stacks: request.captures_stacks || lacks_caller,
+        is_silent: request.is_silent || lacks_caller,
+        ..request.clone()
     };
     let repeated = host.attempt(story, &request, mode).map(|attempt| attempt.result);
     repeated.filter(|repeated| repeated.digest == first.digest).unwrap_or(first)
