@@ -16,7 +16,7 @@ use stormglass_sim::NodeId;
 use super::hang::Watch;
 use super::named_paths::NamedPaths;
 use super::script_message::ScriptMessage;
-use super::steps::Step;
+use super::steps::{Step, SweepRun};
 use super::story::{Command, LONG};
 use super::test_count::TestCount;
 use crate::assertions::Listener;
@@ -75,7 +75,7 @@ impl<'a> Host<'a> {
         let program = named.listen(watch.listen(command.program(step), world));
         let message = ScriptMessage::default();
         let is_script = !matches!(step, Step::Program | Step::SecondRun);
-        let program = if is_script { message.listen(program, &command.folder) } else { program };
+        let program = if is_script { message.listen(program, world) } else { program };
         let program = output::on_end(program, &log, move |end| _ = slot.replace(Some(end)));
         let program = output::sanitizers::watch(program, stage, role, role);
         let program = self.listener.listen(program.on_line(move |_, line| counter.borrow_mut().read(line)));
@@ -174,7 +174,17 @@ impl Running<'_> {
     /// Appends the names of the failed tests and the hints to the output. A finding is about one test, `Command::test`.
     /// If that test has failed, the other failed tests are left out of the failure's signature.
     fn describe(&self, end: &mut ProcessEnd) {
-        self.message.add_to(&mut end.symptoms);
+        if let Some(steps) = &self.host.command.steps
+            && let Some(script) = steps.script(self.step)
+        {
+            let evidence = &self.host.stage.context().evidence;
+            if end.exit.is_success() && matches!(steps.sweep, Some(SweepRun::Survey)) {
+                evidence.add_usual_lines(self.message.hashes(script).into_iter());
+            }
+            let is_usual =
+                |hash: &str| evidence.is_usual_line(hash) || steps.usual_lines.iter().any(|it| it == hash);
+            self.message.add_to(&mut end.symptoms, script, &is_usual);
+        }
         let mut lines = String::new();
         for name in &end.symptoms.tests {
             lines += &format!("\nfailed test: {name}");

@@ -270,6 +270,7 @@ impl Exec {
             tools: tools.collect(),
             is_ext4: self.file_system.as_deref() == Some("ext4"),
             sweep: self.faults.then_some(SweepRun::Survey),
+            usual_lines: Vec::new(),
         })
     }
 

@@ -35,6 +35,9 @@ pub(super) struct Steps {
     /// Whether the disk is ext4. XFS allows more: there, a rename does not write the file's data first.
     pub(super) is_ext4: bool,
     pub(super) sweep: Option<SweepRun>,
+    /// The hashes of the lines that the scripts have printed in the survey of a sweep.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) usual_lines: Vec<String>,
 }
 
 /// The runs of a sweep.
@@ -100,6 +103,9 @@ impl Steps {
     pub(super) async fn run(&self, host: &Host<'_>) -> Option<()> {
         if self.sweep.is_some() && !self.is_ext4 {
             host.stage.world().set_file_system(FileSystem::Xfs);
+        }
+        if matches!(self.sweep, Some(SweepRun::Survey)) {
+            host.stage.context().evidence.note_survey();
         }
         self.run_script(host, Step::Setup, &|| String::new()).await?;
         match &self.sweep {

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use stormglass_harness::internal::verdict::COMMAND_CLAIM;
-use stormglass_harness::internal::{EXEC, RunRequest, RunResult, SharedStarts, StoryKind, secrets, seed_of};
+use stormglass_harness::internal::{
+    EXEC, Project, RunRequest, RunResult, SharedStarts, StoryKind, secrets, seed_of,
+};
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::Config;
 use stormglass_sim::process::Program;
@@ -184,6 +186,9 @@ impl Command {
         if self.max_stall >= LONG {
             stage.world().end_startup();
         }
+        let project =
+            Project { folder: self.folder.clone(), programs: vec![self.folder.join(&self.program)] };
+        stage.context().evidence.set_project(project);
         let host = Host::new(&self, &stage, shows_output, seed);
         // The evidence has the failure that ends the steps early.
         _ = self.steps.clone().unwrap_or_default().run(&host).await;

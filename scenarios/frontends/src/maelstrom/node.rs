@@ -6,8 +6,8 @@ use std::io::Read;
 use std::path::Path;
 use std::rc::Rc;
 
-use stormglass_harness::internal::Failure;
 use stormglass_harness::internal::verdict::{Expectation, Process, ProcessEnd, ProcessKind, ProcessLog};
+use stormglass_harness::internal::{Failure, Project};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{self, Program, Stream};
@@ -84,6 +84,8 @@ impl Node {
                 }
             }
         };
+        let project = Project { folder: settings.folder.clone(), programs: vec![settings.bin.clone()] };
+        stage.context().evidence.set_project(project);
         let log =
             ProcessLog::new(stage, Process::new(name, "node", ProcessKind::Node, Expectation::Resident));
         let on_exit = {

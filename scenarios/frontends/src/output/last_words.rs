@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use stormglass_harness::internal::{LogLevel, LogLine, Symptoms};
+use stormglass_harness::internal::{LogLevel, LogLine, Symptoms, without_values};
 use stormglass_sim::process::UNSUPPORTED_NOTE;
 
 use super::errors::{is_exit_notice, names_obstacle};
@@ -66,14 +66,25 @@ impl LastWords {
         }
     }
 
-    /// Returns the last line before an exit at `now`, whatever its words and its stream. Operations are no messages.
-    fn last(&self, now: Duration) -> Option<String> {
-        let mut recent = self.lines.iter().rev().filter(|line| line.at + MAX_AGE_OF_ERROR >= now);
-        let is_message = |line: &&Line| {
+    /// Returns the last lines before an exit at `now`, whatever their words and their stream. Operations are no messages.
+    fn last(&self, now: Duration) -> Vec<String> {
+        let recent = self.lines.iter().rev().filter(|line| line.at + MAX_AGE_OF_ERROR >= now);
+        let mut messages = recent.filter(|line| {
             let message = line.parse().message;
             !message.starts_with('{') && !message.starts_with(UNSUPPORTED_NOTE) && !announces_exit(&message)
+        });
+        let last = messages.next();
+        // The last line may be mere advice. Those before it count too, unless they belong to a log, which varies.
+        let is_of_log = |line: &Line| {
+            line.parse().level.is_some()
+                || self.lines.iter().filter(|it| it.shape() == line.shape()).count() > 1
         };
-        recent.find(is_message).map(|line| line.text().trim().to_owned())
+        let has_no_level = last.is_some_and(|line| line.parse().level.is_none());
+        let earlier = messages.take(COMPLAINT_LINES - 1).take_while(|line| has_no_level && !is_of_log(line));
+        let mut lines: Vec<_> =
+            last.into_iter().chain(earlier).map(|line| line.text().trim().to_owned()).collect();
+        lines.reverse();
+        lines
     }
 
     /// Returns the warning or complaint that the program has printed just before its exit at `now`.
@@ -105,6 +116,12 @@ impl LastWords {
 }
 
 impl Line {
+    /// Returns the first word and the number of words, which the lines of one `print` statement tend to share.
+    fn shape(&self) -> (Option<String>, usize) {
+        let text = self.text();
+        (text.split_whitespace().next().map(without_values), text.split_whitespace().count())
+    }
+
     fn parse(&self) -> LogLine {
         LogLine::parse(&self.text())
     }

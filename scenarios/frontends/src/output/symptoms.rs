@@ -118,6 +118,8 @@ impl SymptomReader {
             is_bug,
             later_pass: self.test_names.later_pass(),
             output: Vec::new(),
+            is_of_script: false,
+            is_usual: false,
             ignores_last_error: origin != first_guess,
             origin,
             further_origins: self.reasons(exit).skip(1).collect(),

@@ -3,11 +3,14 @@
 //! Both come from the source file, since a test may be built without debug information. A parser such as `syn` would
 //! lengthen the build of every test, and matching brackets is enough here.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::{env, fs};
 
 use stormglass_sim::guard;
+
+use super::Project;
 
 /// The columns that the compiler counts for a tab.
 const TAB_WIDTH: usize = 4;
@@ -37,6 +40,11 @@ pub(crate) fn is_in_std(place: &str) -> bool {
     starts.iter().any(|start| place.starts_with(start)) || place.contains("/rustlib/src/")
 }
 
+/// Returns whether a place is in a package that Cargo has downloaded.
+pub(crate) fn is_in_dependency(place: &str) -> bool {
+    place.contains("/registry/src/") || place.contains("/git/checkouts/")
+}
+
 /// Returns the file of a place.
 pub(super) fn file_of(place: &str) -> &str {
     SourcePlace::parse(place).map_or(place, |place| place.file)
@@ -44,29 +52,44 @@ pub(super) fn file_of(place: &str) -> &str {
 
 /// Returns a place without the folders that differ between hosts.
 pub(super) fn portable(place: &str) -> &str {
-    if !place.starts_with('/') && place.get(1..3) != Some(":/") {
+    // A backtrace has `./` in place of the working directory.
+    if !place.starts_with('/') && !place.starts_with("./") && place.get(1..3) != Some(":/") {
         return place;
     }
     place.rsplit_once("/src/").or_else(|| place.rsplit_once('/')).map_or(place, |(_, rest)| rest)
 }
 
-/// Returns the file, the function and the expression of a place, or `None` if its source is not found.
+/// Returns the file, the function and the expression of a place in this process, or `None` if its source is not found.
 pub(crate) fn name(place: &str) -> Option<String> {
-    // The place may come from the output of a program, which must not get other files of the host into a finding.
-    let is_rust = |parsed: &SourcePlace<'_>| Path::new(parsed.file).extension().is_some_and(|it| it == "rs");
-    let parsed = SourcePlace::parse(place).filter(|parsed| is_rust(parsed) && !is_in_std(place))?;
-    let site = guard::unguarded(|| {
-        candidates(parsed.file).into_iter().find_map(|path| site_in(&fs::read_to_string(path).ok()?, &parsed))
-    })?;
-    Some(format!("{}: {site}", portable(parsed.file)))
+    let starts = guard::unguarded(|| {
+        let package = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
+        [package, env::current_dir().ok(), env::current_exe().ok()]
+    });
+    names(place, starts.iter().flatten()).into_iter().next()
 }
 
-/// Returns where a source file may be. The compiler's paths begin at the workspace, which is unknown at run time.
-fn candidates(file: &str) -> Vec<PathBuf> {
-    let package = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
-    let starts = [package, env::current_dir().ok(), env::current_exe().ok()];
-    let folders = starts.iter().flatten().flat_map(|start| start.ancestors());
-    folders.map(|folder| folder.join(file)).filter(|path| path.is_file()).collect()
+/// Does the same for a place that a program has printed. Its package is unknown, so all files that fit must agree.
+pub(super) fn name_in(project: &Project, place: &str) -> Option<String> {
+    let mut names = names(place, project.programs.iter().chain([&project.folder]));
+    names.dedup();
+    names.pop().filter(|_| names.is_empty())
+}
+
+/// Names a place in each file that fits. The compiler's paths begin at the workspace, which may be above any of `starts`.
+fn names<'a>(place: &str, starts: impl Iterator<Item = &'a PathBuf>) -> Vec<String> {
+    // The place may come from the output of a program, which must not get other files of the host into a finding.
+    let is_rust = |parsed: &SourcePlace<'_>| Path::new(parsed.file).extension().is_some_and(|it| it == "rs");
+    let Some(parsed) = SourcePlace::parse(place).filter(|parsed| is_rust(parsed) && !is_in_std(place)) else {
+        return Vec::new();
+    };
+    let folders = starts.filter(|start| start.is_absolute()).flat_map(|start| start.ancestors());
+    let mut seen = BTreeSet::new();
+    let paths = folders.map(|folder| folder.join(parsed.file)).filter(|path| seen.insert(path.clone()));
+    guard::unguarded(|| {
+        let sources = paths.filter(|path| path.is_file()).filter_map(|path| fs::read_to_string(path).ok());
+        let sites = sources.filter_map(|source| site_in(&source, &parsed));
+        sites.map(|site| format!("{}: {site}", portable(parsed.file))).collect()
+    })
 }
 
 /// Returns `None` if no token begins at the place, since the text is then not the one that was compiled.

@@ -19,6 +19,15 @@ pub(crate) struct FailureDetails {
     /// The lines that a program has printed, if they say more than the message of its signature.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) output: Vec<String>,
+    /// Whether `output` is that of a check, a setup or a repair.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_of_script: bool,
+    /// Whether the script also prints `output` when it passes, so that it gives no reason.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_usual: bool,
+    /// The folder of the project, if the signature's message names it. The key has `.` in its place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) folder: Option<String>,
     /// The last child that has failed before a silent exit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) child: Option<String>,
@@ -35,18 +44,17 @@ pub(crate) struct FailureDetails {
 pub(crate) struct SweptFault {
     /// The name of its kind in story files.
     pub(crate) kind: String,
-    pub(crate) site: String,
+    /// It is `None` in the run without a fault.
+    pub(crate) site: Option<String>,
 }
 
 impl FailureDetails {
-    /// Returns the end of a key. Users commit hashes of keys, so the format must not change.
+    /// Returns the end of a key, which follows the output. Users commit hashes of keys, so the format must not change.
     pub(super) fn key(&self) -> String {
         let mut key = String::new();
-        let output = self.masked_output();
         for (label, text) in [
             ("code", &self.code),
             ("name", &self.name),
-            ("output", &output),
             ("child", &self.child),
             ("fault", &self.fault),
             ("site", &self.site),
@@ -57,8 +65,9 @@ impl FailureDetails {
     }
 
     /// Sorts the lines, since the order of a check's complaints may depend on the seed.
-    fn masked_output(&self) -> Option<String> {
-        let lines: BTreeSet<_> = self.output.iter().map(|line| Masking::OUTPUT.message(line)).collect();
+    pub(super) fn masked_output(&self) -> Option<String> {
+        let masking = if self.is_of_script { Masking::CHECK } else { Masking::OUTPUT };
+        let lines: BTreeSet<_> = self.output.iter().map(|line| masking.line(line)).collect();
         (!lines.is_empty()).then(|| Vec::from_iter(lines).join(" | "))
     }
 

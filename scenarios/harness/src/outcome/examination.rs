@@ -136,7 +136,11 @@ pub struct Examination {
 impl Examination {
     /// Returns what is still of use when the runner has finished: the survey of a sweep.
     pub(crate) fn for_caller(&self) -> Examination {
-        let rehearsal = RehearsalReport { surveys: self.rehearsal.surveys.clone(), ..Default::default() };
+        let rehearsal = RehearsalReport {
+            surveys: self.rehearsal.surveys.clone(),
+            usual_lines: self.rehearsal.usual_lines.clone(),
+            ..Default::default()
+        };
         Examination { rehearsal, ..Default::default() }
     }
 }
@@ -162,6 +166,9 @@ pub(crate) struct RehearsalReport {
     /// The fault sites of each command that is swept, by the name of its node.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) surveys: BTreeMap<String, super::survey::Survey>,
+    /// The hashes of the lines that the scripts around a swept command print when they pass.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) usual_lines: BTreeSet<String>,
 }
 
 /// What an execution with faults could not decide by itself, and the facts from which excuses follow.

@@ -3,6 +3,9 @@
 use super::signature::id_of;
 use super::{Clue, FailureDetails, FailureSignature, Verdict, Violation, code_site};
 
+/// The most bytes of a last line in older stored failures.
+const FORMER_LINE_LENGTH: usize = 300;
+
 /// One reason why a run does not pass. A violation with several signatures, such as a test runner's exit, is one
 /// failure for each. Failures are compared by their *keys*, and users list one by the hash of its key, its *id*.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,16 +51,26 @@ impl Failure {
 
     /// Returns the text by which failures are compared and counted.
     pub fn key(&self) -> String {
-        // The output has the message too, but without the folder of the run.
-        let mut key = match self.details.output[..] {
-            [] => self.identity.key(),
-            _ => self.identity.clone().without_message().key(),
-        };
-        if let Some(place) = self.place().filter(|_| self.details.code.is_none()) {
-            let place = if code_site::is_in_std(place) { code_site::file_of(place) } else { place };
-            key.extend([" at ", code_site::portable(place)]);
+        let mut key = self.portable_identity().key();
+        if let Some(output) = self.details.masked_output() {
+            key.extend([if self.output_is_message() { ": " } else { "; output: " }, &output]);
+        }
+        match self.place() {
+            // The lines of a dependency change only with its version, and `code` is that of its caller.
+            Some(place) if self.is_in_dependency() => key.extend([" at ", code_site::portable(place)]),
+            Some(place) if self.details.code.is_none() => {
+                let place = if code_site::is_in_std(place) { code_site::file_of(place) } else { place };
+                key.extend([" at ", code_site::portable(place)]);
+            }
+            _ => {}
         }
         key + &self.details.key()
+    }
+
+    /// Returns the id that this failure has before a sweep adds its fault.
+    pub fn id_without_fault(&self) -> String {
+        let details = FailureDetails { fault: None, site: None, ..self.details.clone() };
+        Failure { details, ..self.clone() }.id()
     }
 
     /// Returns the short name by which users refer to this failure.
@@ -161,6 +174,19 @@ impl Failure {
         is_listable.then(|| self.id())
     }
 
+    /// Returns whether this failure may be `later` as an earlier version has stored it: without details, and with a
+    /// last line that is cut short.
+    pub(super) fn is_predecessor_of(&self, later: &Failure) -> bool {
+        let is_cut = |line: &String| line.len() <= FORMER_LINE_LENGTH;
+        let line = match &self.identity {
+            FailureSignature::Stall { error, last_line, .. } => last_line.as_ref().or(error.as_ref()),
+            other => other.origin().and_then(|origin| origin.last_line.as_ref().or(origin.message.as_ref())),
+        };
+        self.details == FailureDetails::default()
+            && (self.identity.key() == later.identity.key()
+                || line.is_some_and(is_cut) && self.identity.former_key() == later.identity.former_key())
+    }
+
     /// Returns whether `later` is this failure again.
     pub(crate) fn recurs_as(&self, later: &Failure, tolerance: Tolerance) -> bool {
         if self.verdict != later.verdict {
@@ -184,6 +210,7 @@ impl Failure {
             }
             _ if later.identities().any(|signature| signature.key() == key) => true,
             _ if later.coarse_identities().any(|signature| signature.key() == key) => true,
+            _ if self.is_predecessor_of(later) => true,
             (FailureSignature::History { .. } | FailureSignature::Anomaly { .. }, Tolerance::RealKernel) => {
                 self.coarse_identities().any(|signature| signature.key() == later.identity.key())
             }

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::mask::Masking;
-use super::{Failure, FailureSignature, SweptFault, ViolationKind, code_site};
+use super::{Failure, FailureSignature, Project, SweptFault, ViolationKind, code_site};
 
 impl Failure {
     /// Returns the place in the source code that identifies this failure, or the places of a deadlock.
@@ -14,28 +13,65 @@ impl Failure {
         }
     }
 
-    /// Looks up the failure's place in the source code.
-    pub(crate) fn with_code(mut self) -> Failure {
-        let Some(places) = self.place() else { return self };
+    /// Looks up the place of a failure of this process in the source code.
+    pub(crate) fn with_code(self) -> Failure {
+        self.with_code_by(&code_site::name)
+    }
+
+    /// Adds what the project tells about the failure of one of its programs.
+    pub(super) fn within(mut self, project: &Project) -> Failure {
+        let names = |folder: &&str| {
+            self.identity.origin().is_some_and(|origin| {
+                let texts = [&origin.message, &origin.last_line, &origin.context];
+                texts.into_iter().flatten().any(|text| text.contains(folder))
+            })
+        };
+        self.details.folder = project.folder().filter(names).map(str::to_owned);
+        self.with_code_by(&|place| code_site::name_in(project, place))
+    }
+
+    fn with_code_by(mut self, name: &dyn Fn(&str) -> Option<String>) -> Failure {
+        let Some(places) = self.place().filter(|_| !self.is_in_dependency()) else { return self };
         // The waits of a deadlock are ordered by their lines, and one in a dependency also names its caller.
         let parts = places.split("; ").map(|wait| wait.rsplit(", called from ").next().unwrap_or(wait));
-        let names: Option<BTreeSet<_>> = parts.map(code_site::name).collect();
+        let names: Option<BTreeSet<_>> = parts.map(name).collect();
         self.details.code = names.map(|names| Vec::from_iter(names).join("; "));
         self
     }
 
-    /// Adds the output of a program to the failure of its exit, unless a stack or the message already says as much.
-    pub(crate) fn with_output(mut self, lines: &[String]) -> Failure {
-        let FailureSignature::Exit { origin, .. } = &self.identity else { return self };
-        let mut seen = BTreeSet::new();
-        let mut lines = lines.to_vec();
-        lines.retain(|line| seen.insert(Masking::OUTPUT.message(line)));
-        let message = origin.message.iter().chain(&origin.last_line);
-        let message: BTreeSet<_> = message.map(|text| Masking::MESSAGE.message(text)).collect();
-        if origin.frames.is_empty() && seen != message {
-            self.details.output = lines;
+    /// Returns whether this is a panic within a dependency.
+    pub(super) fn is_in_dependency(&self) -> bool {
+        self.violation.kind() != ViolationKind::Deadlock
+            && self.place().is_some_and(code_site::is_in_dependency)
+    }
+
+    /// Returns whether the output takes the place of the signature's message. Next to a stack or a test it only adds to it.
+    pub(crate) fn output_is_message(&self) -> bool {
+        !self.details.output.is_empty()
+            && matches!(&self.identity, FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. }
+                if origin.frames.is_empty())
+    }
+
+    /// Returns the signature without the parts for which the details have more stable ones.
+    pub(super) fn portable_identity(&self) -> FailureSignature {
+        let mut identity = self.identity.clone();
+        if self.output_is_message() {
+            return identity.without_message();
         }
-        self
+        let Some(origin) = identity.origin_mut() else { return identity };
+        if let Some(folder) = &self.details.folder {
+            for text in
+                [&mut origin.message, &mut origin.last_line, &mut origin.context].into_iter().flatten()
+            {
+                *text = text.replace(folder, ".");
+            }
+        }
+        if self.details.code.is_some()
+            && let Some(frame) = origin.frames.first_mut()
+        {
+            frame.truncate(frame.find(", column ").unwrap_or(frame.len()));
+        }
+        identity
     }
 
     /// Adds the fault of a sweep. What is wrong with a history is told by the fate of its writes instead.
@@ -46,7 +82,7 @@ impl Failure {
         {
             let is_hang = matches!(self.identity, FailureSignature::Check { .. })
                 && matches!(self.violation.kind(), ViolationKind::Deadlock | ViolationKind::Converges);
-            self.details.site = (self.is_silent() || is_hang).then(|| site.clone());
+            self.details.site = if self.is_silent() || is_hang { site.clone() } else { None };
             self.details.fault = Some(kind.clone());
         }
     }
@@ -54,14 +90,15 @@ impl Failure {
     /// Returns whether a program has ended without a message or a stack.
     pub(crate) fn is_silent(&self) -> bool {
         matches!(&self.identity, FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. }
-            if origin.is_empty() && self.details.output.is_empty())
+            if origin.is_empty() && self.details.output.is_empty()
+                || origin.frames.is_empty() && self.details.is_usual)
     }
 
-    /// Returns whether this is a panic within the standard library, and the function that has called that is unknown.
+    /// Returns whether this is a panic within the standard library or a dependency, and the function that has called that is unknown.
     pub(crate) fn lacks_caller(&self) -> bool {
         self.violation.kind() == ViolationKind::Panic
             && self.details.code.is_none()
-            && self.place().is_some_and(code_site::is_in_std)
+            && (self.is_in_dependency() || self.place().is_some_and(code_site::is_in_std))
     }
 
     /// Says how the user can get a better id, if this one is not both narrow and stable.
@@ -72,7 +109,7 @@ impl Failure {
                     .into(),
             );
         }
-        let place = self.place().filter(|_| self.details.code.is_none());
+        let place = self.place().filter(|_| self.details.code.is_none() && !self.is_in_dependency());
         let place = place.filter(|place| {
             self.violation.kind() != ViolationKind::Deadlock && !code_site::is_in_std(place)
         })?;
@@ -107,7 +144,7 @@ mod tests {
         let mut run = stored(&json!({"output": ["line 7 is torn"], "fault": "crashes"}));
         let new = run.failures[0].clone();
         assert_eq!(old.id(), "75c65995be");
-        assert_eq!(new.key(), "exit 1: the check; output: line # is torn; fault: crashes");
+        assert_eq!(new.key(), "exit 1: the check: line # is torn; fault: crashes");
         run.rules.known = [old.id()].into();
         assert!(run.rules.continues_after(&new) && !run.rules.knows(&new));
         run.rules.known = [new.id()].into();

@@ -5,12 +5,25 @@
 pub(super) struct Masking {
     /// The number of characters. It is below the length at which lines are cut, which depends on their values.
     pub(super) length: usize,
-    /// Whether the words within square and curly brackets stay.
-    keeps_brackets: bool,
+    /// Whether the words within square and curly brackets stay, and those of temporary paths, and `ALGORITHMS`.
+    keeps_constants: bool,
+    /// Whether a word in single quotes stays.
+    keeps_names: bool,
 }
 
 /// The fields in which services put the text of an error.
 const MESSAGE_FIELDS: &str = "cause description detail err errmsg error error_description error_message errormessage message msg reason title";
+
+/// Words that have a digit, and yet are no values.
+const ALGORITHMS: &str = "adler32 base32 base64 blake2 blake3 crc16 crc32 crc32c crc64 ipv4 ipv6 lz4 md5 sha1 sha224 sha256 sha384 sha512 utf-16 utf-8 utf16 utf8 x509 xxh3 xxh64";
+
+/// The words of dates, which also count with their first three letters.
+const CALENDAR: &str = "AM PM Monday Tuesday Wednesday Thursday Friday Saturday Sunday January February March April May June July August September October November December";
+
+/// Returns a line of a check as ids compare it.
+pub fn comparable_line(line: &str) -> String {
+    Masking::CHECK.line(line)
+}
 
 /// Replaces the variable parts of a message with `#`, and shortens it to a headline.
 pub fn without_values(message: &str) -> String {
@@ -19,9 +32,11 @@ pub fn without_values(message: &str) -> String {
 
 impl Masking {
     /// For the errors of programs, in which brackets enclose lists and records.
-    pub(super) const MESSAGE: Self = Self { length: 1000, keeps_brackets: false };
-    /// For lines of an unknown format, such as those of a check.
-    pub(super) const OUTPUT: Self = Self { keeps_brackets: true, ..Self::MESSAGE };
+    pub(super) const MESSAGE: Self = Self { length: 1000, keeps_constants: false, keeps_names: false };
+    /// For lines of an unknown format, such as the last ones of a client.
+    pub(super) const OUTPUT: Self = Self { keeps_constants: true, ..Self::MESSAGE };
+    /// For the lines of a check, which quotes the names of files more often than random keys.
+    pub(super) const CHECK: Self = Self { keeps_names: true, ..Self::OUTPUT };
     /// For messages that are cut off, and for the ids in older files of known failures.
     pub(super) const SHORT: Self = Self { length: 160, ..Self::MESSAGE };
 
@@ -33,7 +48,7 @@ impl Masking {
         let mut masked = String::new();
         let mut rest = message.trim();
         while let Some(first) = rest.chars().next() {
-            let value = value_length(rest).filter(|_| !self.keeps_brackets || !matches!(first, '[' | '{'));
+            let value = value_length(rest).filter(|length| !self.keeps(&rest[..*length]));
             let length = value.unwrap_or_else(|| word(rest).len().max(first.len_utf8()));
             let without_separators = masked.trim_end_matches([' ', ',', '.', ':', '-', '/']);
             match value {
@@ -45,6 +60,31 @@ impl Masking {
             rest = &rest[length..];
         }
         masked.chars().take(self.length).collect()
+    }
+
+    fn keeps(self, value: &str) -> bool {
+        let is_algorithm = || ALGORITHMS.split(' ').any(|name| name.eq_ignore_ascii_case(value));
+        self.keeps_constants && (value.starts_with(['[', '{', '/']) || is_algorithm())
+            || self.keeps_names && value.starts_with('\'')
+    }
+
+    /// Like `message`, but also masks the words of dates and the generated names in paths.
+    pub(super) fn line(self, line: &str) -> String {
+        let has_digit = line.contains(|c: char| c.is_ascii_digit());
+        let is_of_date = |word: &str| {
+            has_digit && CALENDAR.split(' ').any(|name| name == word || name.get(..3) == Some(word))
+        };
+        let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '_';
+        let mut plain = String::new();
+        for field in line.split_inclusive(' ') {
+            let is_path = field.contains('/') || field.contains("tmp");
+            for piece in field.split_inclusive(is_separator) {
+                let word = piece.trim_end_matches(is_separator);
+                let is_value = is_of_date(word) || is_path && is_generated(word);
+                plain.extend([if is_value { "0" } else { word }, &piece[word.len()..]]);
+            }
+        }
+        self.message(&plain)
     }
 
     /// Like `values`, but also masks each quoted record, such as a damaged line of a file. Its closing quote may be
@@ -116,6 +156,12 @@ impl Masking {
             message.split(' ').zip(previous_parts).map(|(part, previous)| mask(part, previous)).collect();
         self.values(&parts.join(" "))
     }
+}
+
+/// Returns whether a word of a path looks like the work of `mkstemp`, or of Python's `tempfile`.
+fn is_generated(word: &str) -> bool {
+    word.len() >= 6 && word.chars().skip(1).any(char::is_uppercase) && word.contains(char::is_lowercase)
+        || word.len() == "tmp".len() + 8 && word.starts_with("tmp")
 }
 
 /// Returns whether a quoted text begins with an identifier or mostly consists of values, and is no nested error.
@@ -237,6 +283,17 @@ mod tests {
                 "{}",
                 Masking::MESSAGE.message(message)
             );
+        }
+    }
+
+    #[test]
+    fn a_check_loses_only_what_is_generated() {
+        for (line, masked) in [
+            ("/tmp/tmp.qWzxAb/index: KeyError", "/tmp/tmp.#/index: KeyError"),
+            ("Wed Jan  1 00:00:07 UTC 2020", "# UTC #"),
+            ("sha256 of 'index' at \"apple\" on db2", "sha256 of 'index' at # on #"),
+        ] {
+            assert_eq!(comparable_line(line), masked);
         }
     }
 

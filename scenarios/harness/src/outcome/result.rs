@@ -112,6 +112,11 @@ impl RunResult {
         self.examination.rehearsal.surveys.values().next()
     }
 
+    /// Returns the hashes of the lines that the scripts of a survey have printed while they passed.
+    pub fn usual_lines(&self) -> Vec<String> {
+        self.examination.rehearsal.usual_lines.iter().cloned().collect()
+    }
+
     /// Returns whether the run has reached its last checks, or the time at which it was to be cut off.
     pub(crate) fn is_complete(&self) -> bool {
         let has_ended_early =
@@ -233,8 +238,7 @@ impl RunResult {
     ) -> impl Iterator<Item = &Failure> {
         let is_other_bug = |failure: &Failure| {
             // A stored failure without details cannot say which of the ids that have replaced its own it is.
-            let is_successor = earlier.details == super::FailureDetails::default()
-                && earlier.identity.key() == failure.identity.key();
+            let is_successor = earlier.is_predecessor_of(failure);
             self.rules.known.contains(&failure.id()) && failure.id() != earlier.id() && !is_successor
         };
         self.failures

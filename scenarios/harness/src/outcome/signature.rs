@@ -292,6 +292,16 @@ impl FailureSignature {
         }
     }
 
+    pub(super) fn origin_mut(&mut self) -> Option<&mut ErrorOrigin> {
+        match self {
+            Self::Exit { origin, .. }
+            | Self::Signal { origin, .. }
+            | Self::Sanitizer { origin, .. }
+            | Self::Test { cause: origin, .. } => Some(origin),
+            _ => None,
+        }
+    }
+
     /// Returns the key in older stored files, which cut messages short.
     pub fn former_key(&self) -> String {
         self.key_with(Masking::SHORT)
@@ -344,7 +354,7 @@ pub struct ErrorOrigin {
     /// The source code of a failed assertion. It is compared exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
-    /// The file, line and column of a Rust panic whose message many places have. It is not part of a signature's key.
+    /// The file, line and column of a Rust panic. It is not part of a signature's key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
     /// Stored findings may have this key. It is carried along, and never read.

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use stormglass_sim::process::Exit;
 
-use super::Failure;
 use super::signature::{ErrorOrigin, FailureSignature};
+use super::{Failure, Project, comparable_line};
 
 /// One failure of a test. Each failed assertion of the test is a separate failure.
 #[derive(Clone, Debug, Default)]
@@ -46,8 +46,12 @@ pub struct Symptoms {
     pub origin: ErrorOrigin,
     /// Its further reasons, such as the other members of an exception group.
     pub further_origins: Vec<ErrorOrigin>,
-    /// The lines that stand for the reason: all those of a check, or the last one of a program that has named no reason.
+    /// The lines that stand for the reason: those of a check, or the last ones of a program that has named no reason.
     pub output: Vec<String>,
+    /// Whether `output` is that of a check, a setup or a repair.
+    pub is_of_script: bool,
+    /// Whether the script also prints `output` when it passes.
+    pub is_usual: bool,
     /// Whether `origin` passes over the program's last error on purpose, because the program has survived that.
     pub ignores_last_error: bool,
     /// Whether the reason is a failed assertion, a panic or a programming error, and so no deliberate exit.
@@ -95,18 +99,30 @@ impl Symptoms {
 
     /// Returns a copy of `failure` for each signature, with its details. `child` is the last child that has failed.
     pub(super) fn failures(
-        mut self,
+        self,
         failure: Failure,
         role: &str,
+        project: &Project,
         exit: Exit,
         child: Option<&str>,
     ) -> Vec<Failure> {
-        let mut output = std::mem::take(&mut self.output);
-        if !self.report.failures.is_empty() {
-            output.clear();
-        }
+        let Self { is_of_script, is_usual, .. } = self;
+        // The last lines of a program only stand in for a missing stack or report.
+        let has_output = is_of_script || self.report.failures.is_empty() && self.origin.frames.is_empty();
+        let mut seen = BTreeSet::new();
+        let mut output = if has_output {
+            Vec::from_iter(self.output.iter().map(|line| project.relative(line)))
+        } else {
+            Vec::new()
+        };
+        output.retain(|line| seen.insert(comparable_line(line)));
         let with_details = |failure: Failure| {
-            let mut failure = failure.with_code().with_output(&output);
+            let mut failure = failure.within(project);
+            if failure.identity.origin().is_some() && !output.is_empty() {
+                failure.details.output.clone_from(&output);
+                failure.details.is_of_script = is_of_script;
+                failure.details.is_usual = is_usual;
+            }
             failure.details.child = child.filter(|_| failure.is_silent()).map(str::to_owned);
             failure
         };

@@ -21,7 +21,7 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
             .map_or_else(|| of_check(failure.verdict, &failure.violation), str::to_owned)
     };
     let text = match &failure.identity {
-        FailureSignature::Exit { role, code, .. } if !failure.details.output.is_empty() => {
+        FailureSignature::Exit { role, code, .. } if failure.output_is_message() => {
             // The last lines are the most likely to say what is wrong.
             let lines = &failure.details.output;
             let shown = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("; ");
@@ -60,6 +60,8 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         }
         FailureSignature::Check { .. } | FailureSignature::Rule { .. } => of_claim(),
     };
+    let line = failure.details.output.last().filter(|_| !failure.output_is_message());
+    let text = text + &line.map(|line| format!(", with the output `{line}`")).unwrap_or_default();
     let child = failure.details.child.iter().map(|child| format!(", after `{child}` had failed"));
     let text = text + &child.collect::<String>();
     printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")

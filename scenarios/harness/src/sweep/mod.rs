@@ -214,7 +214,7 @@ impl Sweeper {
             log.add_site_fault(world, self.node, kind, &place);
         });
         let site = place_of(due.fault, &due.site, &due.site);
-        self.stage.context().evidence.note_swept_fault(SweptFault { kind: kind.written(), site });
+        self.stage.context().evidence.note_swept_fault(SweptFault { kind: kind.written(), site: Some(site) });
         if kind == Kind::PowerLosses {
             before_power_loss();
         }

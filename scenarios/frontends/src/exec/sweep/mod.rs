@@ -70,13 +70,13 @@ impl Exec {
         campaign.publish(end, &|_, _| again.clone())
     }
 
-    /// Makes the runs without faults. Returns the trials and their rules, unless no sweep is possible.
+    /// Makes the runs without faults. Returns the command of the trials and their sites, unless no sweep is possible.
     fn survey(
         &self,
         campaign: &mut ExecCampaign,
         command: &Command,
         seed: u64,
-    ) -> CommandResult<Option<(SweepRun, Vec<SiteTrials>)>> {
+    ) -> CommandResult<Option<(Command, Vec<SiteTrials>)>> {
         let mut controls = vec![SweepRun::Survey];
         if self.check.is_some() {
             controls.extend([false, true].map(|has_succeeded| SweepRun::CheckFirst { has_succeeded }));
@@ -123,8 +123,10 @@ impl Exec {
         campaign
             .warnings
             .extend(warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text.to_owned())));
-        let of_second_run = whole.failures.iter().map(|failure| failure.id()).collect();
-        Ok(Some((SweepRun::Trial { checks_unfinished, of_second_run }, survey.plan(&SWEPT_KINDS))))
+        let of_second_run = whole.failures.iter().map(|failure| failure.id_without_fault()).collect();
+        let mut command = command.in_sweep(SweepRun::Trial { checks_unfinished, of_second_run });
+        command.steps.get_or_insert_default().usual_lines = whole.usual_lines();
+        Ok(Some((command, survey.plan(&SWEPT_KINDS))))
     }
 
     fn run_sweep(
@@ -135,8 +137,7 @@ impl Exec {
         seed: u64,
         groups: &mut Groups,
     ) -> CommandResult<()> {
-        let Some((run, sites)) = self.survey(campaign, command, seed)? else { return Ok(()) };
-        let command = command.in_sweep(run);
+        let Some((command, sites)) = self.survey(campaign, command, seed)? else { return Ok(()) };
         let request = command.request(seed)?;
         let (mut sample, mut failed) = (None, Vec::new());
         let ran = campaign.sweep(&request, &sites, self.workers, &mut |index, trial, outcome, text| {

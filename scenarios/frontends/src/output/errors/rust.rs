@@ -110,6 +110,7 @@ impl Panic {
     }
 
     fn origin(&self) -> ErrorOrigin {
+        // Only the frames depend on this guess, since stored signatures have them. The id has the place in any case.
         let is_generic = starts_with_any(&self.message, &GENERIC_PREFIXES)
             || GENERIC_ENDINGS.iter().any(|ending| self.message.ends_with(ending));
         let place =
@@ -117,7 +118,7 @@ impl Panic {
         let function =
             self.own_function.clone().filter(|_| is_generic || contains_any(&self.location, &LIBRARIES));
         ErrorOrigin {
-            place: is_generic.then(|| self.location.trim_end_matches(':').to_owned()),
+            place: Some(self.location.trim_end_matches(':').to_owned()),
             frames: [place].into_iter().chain(function).collect(),
             ..ErrorOrigin::of(&self.message)
         }

@@ -34,7 +34,7 @@ use std::time::Duration;
 use stormglass_harness::internal::cluster::{
     OpMeter, OpWeights, Participants, PhasePlan, Phases, Server, SpikeLimits,
 };
-use stormglass_harness::internal::{Remark, RunRequest, StoryKind};
+use stormglass_harness::internal::{Project, Remark, RunRequest, StoryKind};
 use stormglass_harness::weather::Kind;
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::World;
@@ -74,6 +74,15 @@ struct Run {
     outputs: RefCell<BTreeMap<&'static str, Vec<u8>>>,
 }
 
+fn project(setup: &Setup) -> Project {
+    let file = std::fs::canonicalize(&setup.name).unwrap_or_default();
+    let members = setup.nodes.iter().chain(&setup.clients);
+    Project {
+        folder: file.parent().unwrap_or(&file).to_owned(),
+        programs: members.flat_map(Member::all_commands).filter_map(|it| it.executable.clone()).collect(),
+    }
+}
+
 /// Creates the story of a file, with the options of a unit.
 pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
     let claim = match setup.check {
@@ -81,7 +90,9 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
         None => "no node fails, and every client exits with 0",
     };
     let RunRequest { shows_logs, memory, .. } = *request;
+    let project = project(setup);
     let run = move |stage: Stage| {
+        stage.context().evidence.set_project(project.clone());
         let setup =
             setup.variants().find(|it| it.settings.fit(&stage)).expect("the file was read with all sizes");
         setup.file_system.inspect(|model| stage.world().set_file_system(*model));

@@ -76,9 +76,11 @@ use Bug::{Check, Client, Program, Rust, Server, Sweep};
 
 const WHOLE: &str = "read l <f; case $l in old|new) ;; *) echo the file is empty; exit 1; esac";
 const SILENT: &str = "test -e f || exit 1";
+const CHATTY: &str = "echo checking; test -e f || exit 1";
+const LOUD: &str = "echo the content is wrong >&2; exit 1";
 const UNSYNCED: Bug = Sweep("set -e; echo new >t; mv t f; exec sync .", WHOLE);
 
-const BUGS: [Bug; 29] = [
+const BUGS: [Bug; 55] = [
     Rust("balance"),
     Rust("members"),
     Rust("first"),
@@ -109,6 +111,32 @@ const BUGS: [Bug; 29] = [
     Check("echo $PWD/f is torn; echo see the manual; exit 1"),
     Check("echo [index] $n entries; exit 1"),
     Check("echo [journal] $n entries; exit 1"),
+    Check("echo /tmp/x$n/index is missing; exit 1"),
+    Check("echo /tmp/x$n/journal is missing; exit 1"),
+    Check("echo \"'index' is missing\"; exit 1"),
+    Check("echo \"'journal' is missing\"; exit 1"),
+    Check("echo sha256 mismatch; exit 1"),
+    Check("echo crc32 mismatch; exit 1"),
+    Check("echo comparing $(mktemp ./XXXXXXXXXX); date -d @${n}000000; printf wrong >&2; exit 1"),
+    Check("echo $(date -d @${n}000000) is late; exit 1"),
+    Check("echo $n | tr 0-9 a-j | diff - /dev/null || { echo the content differs >&2; exit 1; }"),
+    Check("ls index || { echo the check has failed; exit 1; }"),
+    Check("ls journal || { echo the check has failed; exit 1; }"),
+    Check("echo index is lost; kill -ABRT $$"),
+    Check("echo journal is lost; kill -ABRT $$"),
+    Check("echo not ok 1 - files; echo index is lost; echo 1..1; exit 1"),
+    Check("echo not ok 1 - files; echo journal is lost; echo 1..1; exit 1"),
+    Check("sh -c 'ls none 2>/dev/null || exit 1'; exit 1"),
+    Check("sh -c 'cat none 2>/dev/null || exit 1'; exit 1"),
+    Program("echo the index is short; echo see the manual; exit 1"),
+    Program("echo the journal is short; echo see the manual; exit 1"),
+    Program("echo working in $PWD; exit 1"),
+    Program("echo error: $PWD/index is lost >&2; exit 1"),
+    Program("echo error: $PWD/journal is lost >&2; exit 1"),
+    Client("echo \"thread 'main' panicked at a.rs:$((1 + moved)):10:\nnot yet implemented\"; exit 101"),
+    Client("echo \"thread 'main' panicked at a.rs:$((2 + moved)):10:\nnot yet implemented\"; exit 101"),
+    Sweep("rm f && true >f", CHATTY),
+    Sweep("mv f t && true >f", CHATTY),
     UNSYNCED,
     Sweep("echo new >t; sync t || exit 1; exec mv t f", WHOLE),
     Sweep("rm f && true >f", SILENT),
@@ -183,6 +211,10 @@ fn an_old_line_is_answered_with_its_replacements() {
         bug.test(true, &new).unwrap().code(0).stdout("only known failures");
     }
     Check("exit 1").test(false, &BTreeSet::new()).unwrap().code(1).stdout("it printed no reason");
+    Sweep("rm f && true >f", CHATTY).test(false, &BTreeSet::new()).unwrap().stdout("it printed no reason");
+    // A failure without a fault is not the one that an earlier sweep has listed with the same message.
+    let listed = ids(&Check(LOUD).test(false, &BTreeSet::new()).unwrap());
+    assert!(ids(&Sweep("echo new >f", LOUD).test(false, &listed).unwrap().code(1)).is_disjoint(&listed));
 }
 
 fn refused_calls_differ() {

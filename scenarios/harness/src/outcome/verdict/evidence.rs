@@ -18,6 +18,7 @@ pub(crate) struct Evidence {
     pub(crate) rust: RustStory,
     pub(crate) sanitizers: super::SanitizerReports,
     pub(crate) swept_fault: Option<crate::outcome::SweptFault>,
+    pub(crate) project: crate::outcome::Project,
     /// The virtual time at the end of the run.
     pub(crate) ended_at: Duration,
     /// For each check that the story has requested, whether it ran.

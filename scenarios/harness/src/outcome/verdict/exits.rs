@@ -134,8 +134,18 @@ pub(crate) fn failures(process: &Process, end: &ProcessEnd, violation: Violation
     }
     // The children of a server fail for many reasons that it survives.
     let start = process.starts.last().filter(|_| !process.may_be_server());
-    let child = start.and_then(|start| start.children.last()).map(|record| record.child.name.as_str());
-    symptoms.failures(Failure::new(Verdict::Safety, violation), &process.identity_role, end.exit, child)
+    // A shell only passes a failure on. Its name depends on the host, as does the version in `python3.12`.
+    let names = start.iter().flat_map(|start| &start.children).map(|record| record.child.name.as_str());
+    let mut names = names.map(|name| {
+        if name.contains('.') {
+            name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.')
+        } else {
+            name
+        }
+    });
+    let child = names.rfind(|name| !matches!(*name, "ash" | "bash" | "busybox" | "dash" | "sh" | "zsh"));
+    let failure = Failure::new(Verdict::Safety, violation);
+    symptoms.failures(failure, &process.identity_role, &process.project, end.exit, child)
 }
 
 /// Returns the failure of a server that has got its stop signal, and has not ended within this time.
@@ -229,7 +239,7 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
             Exit::Code(code) => FailureSignature::Exit { role, code, origin },
             _ => return None,
         };
-        Some(Failure::new(Verdict::Safety, violation).identified_as(identity).with_code())
+        Some(Failure::new(Verdict::Safety, violation).identified_as(identity).within(&process.project))
     })
 }
 

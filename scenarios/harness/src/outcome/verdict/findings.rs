@@ -38,14 +38,11 @@ pub(crate) fn failure_of(finding: &Finding, properties: &BTreeMap<String, Tally>
     violation.place = place.map(str::to_owned);
     let mut failure = Failure::new(verdict, violation).with_code();
     if failure.lacks_caller() {
-        // The line, the type arguments and the number of a closure are not stable.
-        let function = caller
-            .as_deref()
-            .and_then(|caller| caller.split(" (").next()?.split("::{").next()?.split("::<").next());
-        failure.details.code = function.map(str::to_owned);
+        let backtrace = finding.backtrace.as_deref().unwrap_or_default();
+        failure.details.code = super::caller::code_of_caller(backtrace, place.unwrap_or_default());
     }
     failure.details.name = match finding.kind {
-        FindingKind::Refused => message.lines().next().map(str::to_owned),
+        FindingKind::Refused => message.lines().next().map(without_folders),
         // A name is a constant, so its numbers count, and so does what follows a colon in it.
         FindingKind::Always => {
             let name = properties.keys().rfind(|name| message.starts_with(*name));
@@ -54,6 +51,15 @@ pub(crate) fn failure_of(finding: &Finding, properties: &BTreeMap<String, Tally>
         _ => None,
     };
     failure
+}
+
+/// Shortens each absolute path to its last part, unless it is the same on all hosts.
+fn without_folders(message: &str) -> String {
+    let is_of_host = |word: &str| {
+        word.starts_with('/') && !["/dev/", "/proc/", "/sys/"].iter().any(|start| word.starts_with(start))
+    };
+    let words = message.split_inclusive([' ', '`', '"', '\'', '(']);
+    words.map(|word| if is_of_host(word) { word.rsplit('/').next().unwrap_or(word) } else { word }).collect()
 }
 
 /// Splits the message of a panic, `text (src/main.rs:3:5)`, into text and place.

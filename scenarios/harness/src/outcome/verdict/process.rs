@@ -6,7 +6,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::process::Exit;
 
 use crate::faults::state::OverdueStop;
-use crate::outcome::{ErrorOrigin, Symptoms};
+use crate::outcome::{ErrorOrigin, Project, Symptoms};
 
 /// What a story expects of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,6 +180,7 @@ pub struct Process {
     pub(crate) role: String,
     /// The role that appears in the signature of this process's failures. It defaults to `role`.
     pub(crate) identity_role: String,
+    pub(crate) project: Project,
     pub(crate) subject: ProcessKind,
     pub(crate) expectation: Expectation,
     pub(crate) node: Option<NodeId>,
@@ -195,6 +196,7 @@ impl Process {
         Process {
             name: name.into(),
             role: role.into(),
+            project: Project::default(),
             identity_role: role.into(),
             subject,
             expectation,

@@ -9,6 +9,16 @@ use crate::outcome::{
 };
 
 impl RunEvidence {
+    /// Records the hashes of the lines that a script has printed while it passed.
+    pub fn add_usual_lines(&self, hashes: impl Iterator<Item = String>) {
+        self.rehearsal().usual_lines.extend(hashes);
+    }
+
+    /// Returns whether `add_usual_lines` has got this hash.
+    pub fn is_usual_line(&self, hash: &str) -> bool {
+        self.rehearsal().usual_lines.contains(hash)
+    }
+
     /// Returns the report of a rehearsal. Release the borrow before any other call.
     pub(crate) fn rehearsal(&self) -> RefMut<'_, RehearsalReport> {
         RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.examination.rehearsal)

@@ -191,8 +191,14 @@ impl RunEvidence {
         self.facts().executed.clone()
     }
 
+    /// Says where the programs come from. Call it before the first process is added.
+    pub fn set_project(&self, project: crate::outcome::Project) {
+        self.facts().project = project;
+    }
+
     /// Adds a process whose exits count for the verdict, and returns its index.
-    pub(in crate::story) fn add_process(&self, process: Process) -> usize {
+    pub(in crate::story) fn add_process(&self, mut process: Process) -> usize {
+        process.project.clone_from(&self.facts().project);
         self.facts().processes.push(process);
         self.facts().processes.len() - 1
     }

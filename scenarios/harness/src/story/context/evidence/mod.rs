@@ -161,6 +161,11 @@ impl RunEvidence {
         self.state.borrow_mut().collected.facts.swept_fault.get_or_insert(fault);
     }
 
+    /// Marks the failures of a sweep's survey, so that the id of a failure after a fault never accepts them.
+    pub fn note_survey(&self) {
+        self.note_swept_fault(crate::outcome::SweptFault { kind: "none".into(), site: None });
+    }
+
     /// Sets the callback that examines the programs when a failure ends the run.
     pub fn diagnose_with(&self, diagnose: impl FnOnce(&Failure) -> Vec<Clue> + 'static) {
         self.state.borrow_mut().diagnose = Some(Box::new(diagnose));
