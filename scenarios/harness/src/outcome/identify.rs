@@ -124,7 +124,6 @@ impl Failure {
 mod tests {
     use serde_json::{Value, json};
 
-    use super::*;
     use crate::outcome::{RunResult, Tolerance};
 
     /// Reads the result of a check that has exited with 1 and no error message.
