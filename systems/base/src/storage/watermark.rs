@@ -125,6 +125,7 @@ mod tests {
         let outcome = Sim::new(Seed(1)).run(|world| async move {
             let node = world.node("server", pending::<()>);
             let test = async {
+                assert!(place().read::<u8>().await.unwrap().is_none());
                 let mut log = place().write([1_u8]).await.unwrap();
                 log.append([2, 3]).await.unwrap();
                 log.sync().await.unwrap();
