@@ -158,7 +158,7 @@ fn each_signal_ends_a_load_with_its_history_unless_it_is_ignored() {
         for name in [ignored, signal] {
             let before = appends();
             until("further appends", || (appends() > before + 5).then_some(()));
-            // After a real hang-up, nobody reads the output.
+            // After a real hang-up, the output has no reader.
             if name == "HUP" && signal == "HUP" {
                 drop(load.stdout.take());
             }

@@ -8,8 +8,9 @@ mod inspection;
 mod job;
 mod program;
 
+pub use crate::engine::executables::{PipeEvent, Plumbing};
 pub use crate::model::exit::Exit;
-pub use descendants::{ChildEnd, PipeEvent, Plumbing};
+pub use descendants::ChildEnd;
 pub use external::{External, Launch};
 pub use guest::Guest;
 pub use inspection::{MappedCode, ProcessCode, ThreadState};

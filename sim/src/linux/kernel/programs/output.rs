@@ -3,12 +3,12 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
+use crate::engine::executables::{PipeEvent, Plumbing};
 use crate::linux::kernel::abi::Fd;
 use crate::linux::kernel::file::{File, Kind};
 use crate::linux::kernel::pipe::Channel;
 use crate::linux::kernel::{Kernel, Process};
 use crate::linux::quirks::buffering;
-use crate::process::{PipeEvent, Plumbing};
 
 /// The number of bytes that are kept of the end of each output.
 const TAIL: usize = 16 << 10;

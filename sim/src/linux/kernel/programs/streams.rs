@@ -5,11 +5,11 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 
 use super::Family;
+use crate::engine::executables::PipeEvent;
 use crate::linux::kernel::descriptors::Descriptor;
 use crate::linux::kernel::file::{File, IN, Kind};
 use crate::linux::kernel::pipe::{Channel, Pipe};
 use crate::linux::kernel::{Kernel, Process};
-use crate::process::PipeEvent;
 
 /// The test's end of a standard stream. Nothing here waits.
 pub(crate) struct OuterEnd(Rc<File>);
