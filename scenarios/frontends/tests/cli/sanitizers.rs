@@ -77,7 +77,7 @@ fn a_crash_fails_under_a_supervisor_and_behind_a_wrapper() {
     }
     assert_eq!(
         signatures(&folder, "run = './server null'"),
-        ["exit 1: db: AddressSanitizer: SEGV # in look_up"]
+        ["exit 1: db: AddressSanitizer: SEGV ./server.c:# in look_up"]
     );
 }
 
