@@ -14,7 +14,7 @@ use crate::linux::syscall::{Call, OVERCOMMIT};
 
 /// The crates whose thread-local variables tasks may share, because they hold only caches, counters and generators, or
 /// are restored before a step ends.
-const SHAREABLE: [&str; 11] = [
+const SHAREABLE: [&str; 12] = [
     "fastrand",
     "futures_util",
     "parking_lot_core",
@@ -23,6 +23,7 @@ const SHAREABLE: [&str; 11] = [
     "std",
     "stormglass_checker",
     "stormglass_harness",
+    "stormglass_runner",
     "stormglass_sim",
     "tokio",
     "tracing_core",

@@ -17,8 +17,15 @@ use crate::model::collect::CollectByInsert;
 use crate::process::AnyMain;
 
 /// Crates whose variables are copied. What these own is never changed or freed, but for those below.
-const TRUSTED: [&str; 6] =
-    ["std", "test", "iced_x86", "stormglass_sim", "stormglass_harness", "stormglass_frontends"];
+const TRUSTED: [&str; 7] = [
+    "std",
+    "test",
+    "iced_x86",
+    "stormglass_sim",
+    "stormglass_runner",
+    "stormglass_harness",
+    "stormglass_frontends",
+];
 const PANIC_HOOKS: [&str; 2] = ["std::panicking::HOOK", "stormglass_sim::guard::panic_hook::PANIC_HOOK"];
 const BACKTRACE_CACHE: &str = "::MAPPINGS_CACHE";
 
