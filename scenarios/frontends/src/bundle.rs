@@ -54,7 +54,7 @@ impl Bundle {
         }
         let subject = self.run.subject(stories)?;
         keep_quiet();
-        let story = &subject.request.story;
+        let story = &subject.recipe.story;
         if !subject.profile(stories).is_loaded_from_file() {
             return Err(CommandError::usage(format!(
                 "`{story}` is part of this program, which replays its findings as they are;\n    a bundle is for a story file or `exec`"

@@ -8,7 +8,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
 use serde::Deserialize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, Harness, Hashes, RunRequest, StoryLoader, exit_code,
+    Catalog, CommandError, CommandResult, EXEC, Harness, Hashes, Recipe, RunRequest, StoryLoader, exit_code,
     names_story_file, parse, parse_as, parse_words, print_json, printable, recording,
 };
 
@@ -55,7 +55,9 @@ struct Executables;
 impl StoryLoader for Executables {
     fn file(&self, path: &str) -> Result<&'static Story, String> {
         if exec::saved::is_command(path) {
-            return Ok(Box::leak(Box::new(exec::saved::story_of(&RunRequest::new(path, 0, None))?)));
+            return Ok(Box::leak(Box::new(exec::saved::story_of(
+                &Recipe::of_seed(path, 0, None).request(),
+            )?)));
         }
         story_file::story(path)
     }
@@ -81,14 +83,14 @@ impl StoryLoader for Executables {
     }
 
     fn story_of(&self, request: &RunRequest) -> Option<Result<Story, String>> {
-        if let Some(command) = &request.command {
+        if let Some(command) = &request.recipe.command {
             let command = exec::story::Command::deserialize(command).map_err(|error| error.to_string());
             return Some(command.map(|command| command.story(EXEC, request)));
         }
-        if exec::saved::is_command(&request.story) {
+        if exec::saved::is_command(&request.recipe.story) {
             return Some(exec::saved::story_of(request));
         }
-        names_story_file(&request.story).then(|| story_file::story_of(request))
+        names_story_file(&request.recipe.story).then(|| story_file::story_of(request))
     }
 }
 

@@ -94,15 +94,15 @@ impl Confirm {
         if subject.profile(stories) != StoryKind::StoryFile {
             return Err(refusal(&format!("{name}: `confirm` needs the finding of a story file")));
         }
-        if let Some(node) = story_file::first_with_image(&subject.request.story) {
+        if let Some(node) = story_file::first_with_image(&subject.recipe.story) {
             return Err(refusal(&format!(
                 "{node} runs in a container image, which `confirm` does not support"
             )));
         }
-        if story_file::has_failover(&subject.request.story) {
+        if story_file::has_failover(&subject.recipe.story) {
             return Err(refusal("the story has a `failover`, which `confirm` does not support"));
         }
-        let mut confirmation = Confirmation::prepare(&path, subject.request, self.limits)?;
+        let mut confirmation = Confirmation::prepare(&path, subject.recipe, self.limits)?;
         if !confirmation.has_replayed {
             print_note("the finding does not replay in the simulator, so these runs may have other faults");
         }
@@ -110,7 +110,7 @@ impl Confirm {
             confirmation.restore_workload();
         }
         let mut request = Request { run: confirmation.run.clone(), memory: self.limits.memory };
-        request.run.request.shows_logs = self.logs;
+        request.run.request.outputs.shows_logs = self.logs;
 
         let mut report = Report::new(&expected, &confirmation);
         self.show(&report.heading())?;

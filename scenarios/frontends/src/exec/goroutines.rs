@@ -197,7 +197,7 @@ impl Exec {
         }
         let file = tempfile::NamedTempFile::new()?;
         let watched = Command { keep: None, goroutines: Some(file.path().to_owned()), ..command.clone() };
-        let again = self.workers.one().run_all(vec![watched.request(failed.seed)?])?.remove(0);
+        let again = self.workers.one().run(watched.recipe(failed.seed)?)?;
         let stacks = std::fs::read_to_string(file)?;
         let heading = format!(
             "goroutines at the failure, innermost call first (from a second run of seed {}):",

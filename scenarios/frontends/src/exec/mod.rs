@@ -25,10 +25,10 @@ use clap::Args;
 use owo_colors::OwoColorize;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, ReportOptions, RunRequest, RunResult,
-    Workers, cache, command_line, date, duration, duration_or_zero, failure_details, failure_headline,
-    input_file, output_file, parse_first_seed, parse_seed, print_line, print_note, printable, remark_lines,
-    shell_word, span, write_output,
+    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Recipe, ReportOptions, RunResult, Workers,
+    cache, command_line, date, duration, duration_or_zero, failure_details, failure_headline, input_file,
+    output_file, parse_first_seed, parse_seed, print_line, print_note, printable, remark_lines, shell_word,
+    span, write_output,
 };
 use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
@@ -156,9 +156,9 @@ impl Command {
         printable(&format!("running {} in {}", self.title(), self.folder.display()))
     }
 
-    fn request(&self, seed: u64) -> Result<RunRequest, CommandError> {
+    fn recipe(&self, seed: u64) -> Result<Recipe, CommandError> {
         let command = serde_json::to_value(self).map_err(|error| CommandError::usage(error.to_string()))?;
-        Ok(RunRequest { command: Some(command), ..RunRequest::new(EXEC, seed, None) })
+        Ok(Recipe { command: Some(command), ..Recipe::of_seed(EXEC, seed, None) })
     }
 }
 
@@ -285,15 +285,15 @@ impl Exec {
 
     /// Stdout is the program's alone.
     fn one_seed(&self, command: &Command, seed: u64) -> Result<RunResult, CommandError> {
-        let request = command.request(seed)?;
+        let mut request = command.recipe(seed)?.request().with_logs(true);
         // Have the worker process write the trace to a temporary file. `--trace` may name a stream
         // of this process, such as stdout, which the worker does not share.
         let scratch = self.trace.as_ref().map(|_| tempfile::NamedTempFile::new()).transpose()?;
-        let trace = scratch.as_ref().map(|file| file.path().to_owned());
+        request.outputs.trace = scratch.as_ref().map(|file| file.path().to_owned());
         let mut pool = self.workers.one().with_streams();
-        let outcomes = pool.run_all(vec![RunRequest { trace, shows_logs: true, ..request }]);
+        let outcome = pool.run(request);
         pool.finish_output();
-        let outcome = outcomes?.remove(0);
+        let outcome = outcome?;
         if let Some(why) = stale::refusal(&outcome) {
             return Err(CommandError::Usage(why));
         }

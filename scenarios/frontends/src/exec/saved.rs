@@ -39,8 +39,9 @@ pub(crate) fn is_command(story: &str) -> bool {
 
 /// Returns the story that a worker runs for a unit.
 pub(crate) fn story_of(request: &RunRequest) -> Result<Story, String> {
-    let command = read(&request.story).map_err(|why| printable(&format!("{}: {why}", request.story)))?;
-    Ok(command.story(request.story.clone().leak(), request))
+    let command =
+        read(&request.recipe.story).map_err(|why| printable(&format!("{}: {why}", request.recipe.story)))?;
+    Ok(command.story(request.recipe.story.clone().leak(), request))
 }
 
 /// If the command saved at `path` runs a test program built by cargo or go, returns a note that a

@@ -9,7 +9,7 @@ use serde::Serialize;
 use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EarlyEnd, ExecCampaign, Failure, FailureSignature, RunRequest,
+    Catalog, CommandError, CommandResult, EarlyEnd, ExecCampaign, Failure, FailureSignature, Recipe,
     RunResult, SavedFailure, Tested, TimeBudget, failure_headline, failure_title, print_json, print_line,
     print_note, printable, repeats, save_failure, span,
 };
@@ -180,8 +180,8 @@ impl Exec {
         from: u64,
         runs: &mut Runs,
     ) -> Result<(), CommandError> {
-        let request = command.request(from)?;
-        programs.run(index, request.command.clone(), self.workers, &mut |outcome, new_failure| {
+        let recipe = command.recipe(from)?;
+        programs.run(index, recipe.command.clone(), self.workers, &mut |outcome, new_failure| {
             if let Some(why) = stale::refusal(&outcome) {
                 runs.refusal = Some(why);
                 return Err(std::io::ErrorKind::InvalidInput.into());
@@ -204,8 +204,8 @@ impl Exec {
         })?;
         // A run whose process was ended has nothing to compare.
         if let Some(sample) = runs.failures.values().chain(&runs.first).find(|it| it.digest.is_some()) {
-            let request = RunRequest { seed: sample.seed, rules: sample.rules.clone(), ..request };
-            programs.is_nondeterministic |= !repeats(self.workers, &request, sample)?;
+            let recipe = Recipe { seed: sample.seed, rules: sample.rules.clone(), ..recipe };
+            programs.is_nondeterministic |= !repeats(self.workers, &recipe, sample)?;
         }
         programs.allows_no_tests |= programs.has_tested(index);
         Ok(())

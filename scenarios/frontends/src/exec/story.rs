@@ -71,7 +71,7 @@ pub(crate) struct Command {
     /// The programs that it must not start, because their sources have changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) stale: Vec<StaleProgram>,
-    /// See [`RunRequest::omits_places`].
+    /// Whether the trace leaves out where in its source a thread is preempted.
     #[serde(skip)]
     pub(super) omits_places: bool,
     /// The commands around the program, if it has any or is swept.
@@ -105,8 +105,8 @@ impl Command {
     pub(crate) fn story(&self, name: &'static str, request: &RunRequest) -> Story {
         secrets::add_public(&format!("{name} {} {}", self.program.display(), self.arguments.join(" ")));
         self.environment.iter().filter(|it| it.is_given).for_each(|it| secrets::add(&it.name, &it.value));
-        let command = Command { omits_places: request.omits_places, ..self.clone() };
-        let (shows_output, seed) = (request.shows_logs, request.seed);
+        let command = Command { omits_places: request.outputs.omits_places, ..self.clone() };
+        let (shows_output, seed) = (request.outputs.shows_logs, request.recipe.seed);
         let steps = if self.steps.is_some() { MAX_STEPS } else { 1 };
         let story =
             Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::{Arg, Args, CommandFactory, Parser, Subcommand};
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, FailureSignature, FileKind, FuzzCommand, Harness, HtmlReport,
-    Limits, ReportOptions, RunRequest, Workers, describe, output_file, parse_seed, print_line, print_note,
+    Limits, Recipe, ReportOptions, Workers, describe, output_file, parse_seed, print_line, print_note,
     printable, run_one, run_with_trace, set_prefix, write_page,
 };
 use stormglass_harness::{Story, Verdict};
@@ -178,10 +178,10 @@ impl Test {
     }
 
     fn once(&self, store: &Store, story: &Story, seed: u64) -> CommandResult {
-        let request = RunRequest::new(story.name(), seed, None);
+        let recipe = Recipe::of_seed(story.name(), seed, None);
         let (outcome, trace) = match &self.html {
-            Some(_) => run_with_trace(request, self.limits, None)?,
-            None => (run_one(request, self.limits)?, None),
+            Some(_) => run_with_trace(recipe.request(), self.limits, None)?,
+            None => (run_one(recipe, self.limits)?, None),
         };
         self.show(store, seed)?;
         print_line(describe(&outcome, &outcome.reference()).trim_end())?;

@@ -30,7 +30,7 @@ use std::collections::BTreeMap;
 use std::sync::{OnceLock, PoisonError};
 
 use stormglass_harness::Story;
-use stormglass_harness::internal::{Hashes, RunRequest, printable, recording};
+use stormglass_harness::internal::{Hashes, Recipe, RunRequest, printable, recording};
 use stormglass_sim::{inputs, process};
 
 pub(crate) use record::Record;
@@ -58,7 +58,7 @@ fn load(name: &str) -> Result<&'static Loaded, String> {
     let setup = Box::leak(Box::new(Setup::read(name).map_err(|error| printable(&error))?));
     let loaded = Loaded {
         setup,
-        story: run::story(setup, &RunRequest::default()),
+        story: run::story(setup, &Recipe::of_seed(name, 0, None).request()),
         hashes: OnceLock::new(),
         is_recorded,
     };
@@ -115,5 +115,5 @@ pub(crate) fn check_self_contained(name: &str) -> Result<(), String> {
 
 /// Returns the story that a worker runs for a unit.
 pub(crate) fn story_of(request: &RunRequest) -> Result<Story, String> {
-    Ok(run::story(load(&request.story)?.setup, request))
+    Ok(run::story(load(&request.recipe.story)?.setup, request))
 }

@@ -15,30 +15,36 @@ impl Pool {
     /// further request starts, but those in flight still end.
     pub(crate) fn run_until(
         &mut self,
-        requests: impl IntoIterator<Item = RunRequest>,
+        requests: impl IntoIterator<Item = impl Into<RunRequest>>,
         done: &mut dyn FnMut(&RunRequest, RunResult) -> bool,
     ) -> io::Result<()> {
-        let mut tagged = (0..).zip(requests).map(|(tag, request)| RunRequest { tag, ..request }).fuse();
+        let mut tagged = (0..).zip(requests).map(|(tag, request)| request.into().tagged(tag)).fuse();
         let is_over = Cell::new(false);
         let mut next = || if is_over.get() { None } else { tagged.next() };
         self.drive(&mut next, &mut |request, outcome| is_over.set(done(request, outcome) || is_over.get()))
     }
 
     /// Runs all requests. Returns the outcomes in the same order.
-    pub fn run_all(&mut self, requests: Vec<RunRequest>) -> Result<Vec<RunResult>, CommandError> {
+    pub fn run_all(&mut self, requests: Vec<impl Into<RunRequest>>) -> Result<Vec<RunResult>, CommandError> {
         let mut outcomes = vec![None; requests.len()];
-        let mut tagged = (0..).zip(requests).map(|(tag, request)| RunRequest { tag, ..request });
+        let mut tagged = (0..).zip(requests).map(|(tag, request)| request.into().tagged(tag));
         self.drive(&mut || tagged.next(), &mut |request, outcome| outcomes[request.tag] = Some(outcome))?;
         let outcomes: Option<Vec<RunResult>> = outcomes.into_iter().collect();
         outcomes.ok_or_else(|| CommandError::Internal("a worker did not answer".into()))
     }
 
+    pub fn run(&mut self, request: impl Into<RunRequest>) -> Result<RunResult, CommandError> {
+        Ok(self.run_all(vec![request.into()])?.remove(0))
+    }
+
     /// Runs a request and returns every random decision that it made, even if it ended its process.
-    pub(crate) fn record(&mut self, request: RunRequest) -> Result<(RunResult, Vec<Decision>), CommandError> {
-        let file = tempfile::NamedTempFile::new()?.into_temp_path();
-        let outcome =
-            self.run_all(vec![RunRequest { decisions: Some(file.to_path_buf()), ..request }])?.remove(0);
-        Ok((outcome, read_decisions(&file)?))
+    pub(crate) fn record(
+        &mut self,
+        request: impl Into<RunRequest>,
+    ) -> Result<(RunResult, Vec<Decision>), CommandError> {
+        let (mut request, file) = (request.into(), tempfile::NamedTempFile::new()?.into_temp_path());
+        request.outputs.decisions = Some(file.to_path_buf());
+        Ok((self.run(request)?, read_decisions(&file)?))
     }
 }
 
@@ -50,8 +56,8 @@ pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError>
 }
 
 /// Runs one request in a process of its own, so that the end of that process is an outcome, too.
-pub fn run_one(request: RunRequest, limits: Limits) -> Result<RunResult, CommandError> {
-    let (mut request, mut outcome) = (Some(request), None);
+pub fn run_one(request: impl Into<RunRequest>, limits: Limits) -> Result<RunResult, CommandError> {
+    let (mut request, mut outcome) = (Some(request.into()), None);
     let mut pool = limits.pool(1).with_output();
     let driven = pool.drive(&mut || request.take(), &mut |_, result| outcome = Some(result));
     pool.finish_output();

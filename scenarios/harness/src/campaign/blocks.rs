@@ -60,17 +60,18 @@ impl<I: Iterator<Item = RunRequest>> SeedBlocks<I> {
             // Seeds come in ranges of `starts.block()`, within which they alternate between `starts.interleaved`
             // snapshots. Group the rest of the current range.
             let starts = self.starts?;
-            let first = self.ungrouped.peek()?.seed;
+            let first = self.ungrouped.peek()?.recipe.seed;
             let max_seeds = if self.is_sampling { SAMPLE * starts.interleaved } else { u64::MAX };
             self.is_sampling = false;
             let is_in_range = |request: &RunRequest| {
-                request.seed / starts.block() == first / starts.block() && request.seed - first < max_seeds
+                request.recipe.seed / starts.block() == first / starts.block()
+                    && request.recipe.seed - first < max_seeds
             };
             while let Some(request) = self.ungrouped.next_if(is_in_range) {
-                self.waiting.entry(starts.start_of(request.seed)).or_default().push_back(request);
+                self.waiting.entry(starts.start_of(request.recipe.seed)).or_default().push_back(request);
             }
         }
-        let (&snapshot, _) = self.waiting.iter().min_by_key(|(_, requests)| requests[0].seed)?;
+        let (&snapshot, _) = self.waiting.iter().min_by_key(|(_, requests)| requests[0].recipe.seed)?;
         self.waiting.remove(&snapshot)
     }
 }
@@ -78,6 +79,7 @@ impl<I: Iterator<Item = RunRequest>> SeedBlocks<I> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::Recipe;
 
     #[test]
     fn interleaved_seeds_are_grouped_and_a_timed_campaign_samples_each_start_first() {
@@ -85,10 +87,13 @@ mod tests {
             [(false, [0, 2, 4, 6, 1, 3, 5, 7, 8]), (true, [0, 2, 1, 3, 4, 6, 5, 7, 8])]
         {
             let starts = Some(SharedStarts { seeds: 4, interleaved: 2 });
-            let mut blocks =
-                SeedBlocks::new((0..9).map(|seed| RunRequest::new("a", seed, None)), starts, has_deadline);
+            let mut blocks = SeedBlocks::new(
+                (0..9).map(|seed| Recipe::of_seed("a", seed, None).request()),
+                starts,
+                has_deadline,
+            );
             assert_eq!(
-                Vec::from_iter(std::iter::from_fn(|| Some(blocks.next_if(1, |_| true)?.seed))),
+                Vec::from_iter(std::iter::from_fn(|| Some(blocks.next_if(1, |_| true)?.recipe.seed))),
                 expected
             );
         }
@@ -97,13 +102,13 @@ mod tests {
     #[test]
     fn workers_keep_to_their_blocks_and_then_share_the_rest() {
         let mut blocks = SeedBlocks::new(
-            (2..8).map(|seed| RunRequest::new("a", seed, None)),
+            (2..8).map(|seed| Recipe::of_seed("a", seed, None).request()),
             Some(SharedStarts { seeds: 4, interleaved: 1 }),
             false,
         );
         let seeds = [1, 2, 1, 1, 1, 1, 1, 2]
             .into_iter()
-            .filter_map(|worker| Some(blocks.next_if(worker, |_| true)?.seed));
+            .filter_map(|worker| Some(blocks.next_if(worker, |_| true)?.recipe.seed));
         assert_eq!(Vec::from_iter(seeds), [2, 4, 3, 6, 7, 5]);
     }
 }

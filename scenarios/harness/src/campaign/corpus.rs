@@ -50,29 +50,30 @@ impl Corpus {
     pub(super) fn read(folder: &Path, all: &[Story], chosen: &[&Story]) -> Result<Corpus, CommandError> {
         let mut corpus = Corpus { folder: folder.to_owned(), ..Corpus::default() };
         for path in json_files(folder)? {
-            let finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
-            let name = story_near(&path, &finding.story);
+            let mut finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
+            let name = story_near(&path, &finding.recipe.story);
             let story = chosen.iter().find(|story| is_same_story(story.name(), &name));
             let is_file = names_story_file(&name) && Path::new(&name).is_file();
-            let is_gone = !is_file && all.iter().all(|story| story.name() != finding.story);
-            let is_planted = finding.bug.is_some();
+            let is_gone = !is_file && all.iter().all(|story| story.name() != finding.recipe.story);
+            let is_planted = finding.recipe.bug.is_some();
             let why = if is_planted {
                 corpus.planted += 1;
                 "it is of a planted bug".to_owned()
             } else if let Some(story) = story {
-                corpus.findings.push((path, SavedRun { story: story.name().into(), ..finding }));
+                finding.recipe.story = story.name().into();
+                corpus.findings.push((path, finding));
                 continue;
             } else if is_gone {
                 corpus.without_story += 1;
                 corpus.has_orphan = true;
                 let why = format!(
                     "there is no story `{}`; if it was renamed, change `story` in this file",
-                    finding.story
+                    finding.recipe.story
                 );
                 print_wrapped_note(format!("{}: not run: {why}", path.display()));
                 why
             } else {
-                format!("its story `{}` is not in this campaign", finding.story)
+                format!("its story `{}` is not in this campaign", finding.recipe.story)
             };
             corpus
                 .unverified
@@ -101,14 +102,14 @@ impl Corpus {
         for (_, finding) in &mut self.findings {
             continue_past_known(finding, known);
         }
-        let replays = pool.run_all(self.findings.iter().map(|(_, finding)| finding.request()).collect())?;
+        let replays = pool.run_all(self.findings.iter().map(|(_, finding)| finding.replay()).collect())?;
         let mut failing = BTreeSet::new();
         let mut undecided = BTreeMap::new();
         for ((path, finding), replay) in self.findings.iter().zip(replays) {
             // The build that saved a finding must fail again. If it does not, the cause cannot be a fix.
             if let Some(why) = finding.why_unexplained(path, &replay) {
                 undecided.insert(path.display().to_string(), why);
-                self.undecided_stories.insert(finding.story.clone());
+                self.undecided_stories.insert(finding.recipe.story.clone());
             }
             let recurs = !replay.failures.is_empty() && finding.is_repeated_by(&replay);
             let fails =
@@ -116,12 +117,10 @@ impl Corpus {
             if fails {
                 FixRecord::withdraw_if_back(finding, path, &replay);
                 failing.insert(path);
-                let run = SavedRun::new(replay, finding.overrides.clone());
-                let SavedRun { summary, until_ns, .. } = finding.clone();
-                on_failure(finding, SavedRun { summary, until_ns, ..run })?;
+                on_failure(finding, finding.renewed(replay))?;
             }
             // A bug that is listed as open needs no proof of a fix.
-            let is_listed = |failure: &&Failure| known.entry(failure, &finding.story).is_some();
+            let is_listed = |failure: &&Failure| known.entry(failure, &finding.recipe.story).is_some();
             let is_open = !has_fixed_bugs && finding.failures().iter().all(is_listed);
             if !recurs && may_be_stale(finding) {
                 if is_open && lacks_rate(finding, path) {
@@ -141,7 +140,7 @@ impl Corpus {
                 } else if !is_fixed {
                     undecided.insert(path.display().to_string(), status.to_string());
                     if !is_open {
-                        self.undecided_stories.insert(finding.story.clone());
+                        self.undecided_stories.insert(finding.recipe.story.clone());
                     }
                 }
             } else if !fails {
@@ -195,7 +194,7 @@ fn lacks_rate(finding: &SavedRun, path: &Path) -> bool {
 fn is_unexpected(failure: &Failure, finding: &SavedRun, known: &KnownFailures) -> bool {
     // After a fix, a shrunk run may test too little to pass. That is left to the similar runs.
     let is_only_undecided = !failure.verdict.is_failure() && may_be_stale(finding);
-    !is_only_undecided && known.entry(failure, &finding.story).is_none()
+    !is_only_undecided && known.entry(failure, &finding.recipe.story).is_none()
 }
 
 fn try_similar_runs(
@@ -208,7 +207,7 @@ fn try_similar_runs(
     // With the same programs, a pass shows only that this build simulates other runs than the one that saved it.
     let is_only_upgraded = !finding.is_of_this_build()
         && finding.profile().is_loaded_from_file()
-        && (programs.is_none() || programs.as_ref() == stories.hashes(&finding.story));
+        && (programs.is_none() || programs.as_ref() == stories.hashes(&finding.recipe.story));
     let baseline = |pool: &Pool| {
         let stored = stored_rate(finding, path);
         // Whatever another build has measured, this one may not find the failure at all.
@@ -217,7 +216,7 @@ fn try_similar_runs(
             return Ok(stored);
         }
         // The recorded story came with the finding, so it may run commands on the host only if the user has it too.
-        let trust = TrustedStories::of_finding(path, Path::new(&finding.story));
+        let trust = TrustedStories::of_finding(path, Path::new(&finding.recipe.story));
         let measured =
             inputs::with_trust(trust, || measure_recorded(path, || pool.another(), FINDING_BUDGET))?;
         Ok(measured.filter(|rate| is_upgraded || rate.tries > stored.tries).unwrap_or(stored))
@@ -232,13 +231,14 @@ fn try_similar_runs(
 /// only some of the finding's failures, the finding keeps only the unlisted ones.
 pub(crate) fn continue_past_known(finding: &mut SavedRun, known: &KnownFailures) {
     let mut own: Vec<Failure> = finding.failures().into_iter().cloned().collect();
-    let is_unlisted = |failure: &Failure| known.entry(failure, &finding.story).is_none();
+    let is_unlisted = |failure: &Failure| known.entry(failure, &finding.recipe.story).is_none();
     if own.iter().any(is_unlisted) {
         own.retain(is_unlisted);
     }
     let Some(expected) = &mut finding.expected else { return };
     let own_ids = own.iter().flat_map(Failure::ids).collect();
-    expected.rules.known = &known.rules(&finding.story).known - &own_ids;
+    expected.rules.known = &known.rules(&finding.recipe.story).known - &own_ids;
+    finding.recipe.rules.known.clone_from(&expected.rules.known);
     expected.failures = own;
 }
 
@@ -269,12 +269,12 @@ fn warn_of_unused_streams(finding: &SavedRun, path: &Path, pool: &mut Pool) -> R
 
 /// Returns the random streams that the finding overrides but its run does not use, a sign that the program has changed.
 pub(crate) fn unused_streams(finding: &SavedRun, pool: &mut Pool) -> Result<Vec<String>, CommandError> {
-    if finding.overrides.points.is_empty() {
+    if finding.recipe.overrides.points.is_empty() {
         return Ok(Vec::new());
     }
-    let (_, decisions) = pool.record(finding.request())?;
+    let (_, decisions) = pool.record(finding.replay())?;
     let used: BTreeSet<&str> = decisions.iter().map(|decision| decision.stream.as_str()).collect();
-    let replaced = finding.request().overrides.points.into_keys();
+    let replaced = finding.replay().overrides.points.into_keys();
     let unused = replaced.filter(|stream| !used.contains(stream.as_str()));
     Ok(unused.map(|stream| format!("`{stream}`")).collect())
 }

@@ -38,7 +38,7 @@ pub(super) fn outcome(
     violation: Violation,
     output: &str,
 ) -> RunResult {
-    if StoryKind::of_stored_name(&request.story).has_code_in_worker() {
+    if StoryKind::of_stored_name(&request.recipe.story).has_code_in_worker() {
         return request.lost(verdict, violation);
     }
     let limit = |kind: ViolationKind, claim: &str, witness: &str| {

@@ -5,51 +5,31 @@ use std::{fs, io};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use stormglass_sim::Schedule;
-use stormglass_sim::chance::Overrides;
 
 use super::environment::EnvironmentHashes;
 use super::reproduction::REVISION;
 use super::stored::FINDING_FORMAT;
-use super::{Reproduction, RunRequest, build};
-use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Tolerance, is_default};
+use super::{Recipe, Reproduction, build};
+use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Tolerance};
 use crate::run::Catalog;
 use crate::run::inputs::{self, InputStore, Manifest};
 use crate::support::inputs::{Hashes, PRIVATE};
 use crate::support::{LIKELY_CAUSE, cache, print_note};
 
-/// A run that can be repeated: story, seed, bug and overrides, with its outcome.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+/// A finding: the recipe of a run, and how that run has ended. `stored/finding.rs` defines its JSON.
+#[derive(Clone, Debug)]
 pub struct SavedRun {
     /// The version of the file format.
     pub format: u32,
-    /// The version of Stormglass and a hash of the program that wrote the file, as `0.2.0+5f3a9c0d12ab34cd`: a
-    /// seed means the same run only in the same build. Files of version 0.1.0 have no hash.
+    /// The build that wrote the file.
     pub stormglass: String,
-    /// The name of the story.
-    pub story: String,
-    /// The seed.
-    pub seed: u64,
-    /// The name of the planted bug.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub bug: Option<String>,
-    /// The schedule; left out of the file if it is the default.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub schedule: Schedule,
-    /// The decisions that replace those of the seed.
-    #[serde(default)]
-    pub overrides: Overrides,
-    /// Virtual time, in nanoseconds, at which the run is cut off. What happened until then is checked.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub until_ns: Option<u64>,
+    /// The run as it was made. [`replay`](Self::replay) adds what that run has drawn.
+    pub recipe: Recipe,
     /// The signature of the violation.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signature: Option<String>,
     /// A description of the run after `shrink` has reduced it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
     /// The outcome. A replay is compared with it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected: Option<RunResult>,
 }
 
@@ -97,9 +77,10 @@ impl Attachments {
 }
 
 impl SavedRun {
-    /// Creates the finding of a run.
-    pub fn new(mut outcome: RunResult, overrides: Overrides) -> Self {
-        // A replay follows the fault scripts that the run has recorded, so those of its request are not needed. The
+    /// Creates the finding of a run that was made from `recipe`.
+    pub fn new(recipe: &Recipe, mut outcome: RunResult) -> Self {
+        let overrides = &recipe.overrides;
+        // A replay follows the fault scripts that the run has recorded, so those of its recipe are not needed. The
         // exception is a run with redraws, which draw all decisions after some point again.
         if !outcome.scripts.is_empty() && !overrides.is_empty() && overrides.redraws.is_empty() {
             outcome.rules.scripts.clear();
@@ -107,16 +88,16 @@ impl SavedRun {
         Self {
             format: FINDING_FORMAT,
             stormglass: build().into(),
-            story: outcome.story.clone(),
-            seed: outcome.seed,
-            bug: outcome.bug.clone(),
-            schedule: outcome.schedule,
-            overrides,
-            until_ns: None,
+            recipe: recipe.repeating(&outcome),
             signature: outcome.signature(),
             summary: None,
             expected: Some(outcome),
         }
+    }
+
+    /// Returns this finding as one of this build, with the outcome of its replay.
+    pub(crate) fn renewed(&self, replay: RunResult) -> Self {
+        Self { summary: self.summary.clone(), ..Self::new(&self.recipe, replay) }
     }
 
     /// Returns the path under which the finding is saved in `folder`.
@@ -126,34 +107,20 @@ impl SavedRun {
 
     /// Returns the usual name of the finding's file.
     pub fn file_name(&self) -> String {
-        file_name(&self.request(), &self.overrides, self.until_ns)
+        file_name(&self.recipe)
     }
 
     pub(crate) fn profile(&self) -> StoryKind {
-        self.expected.as_ref().map_or_else(|| StoryKind::of_stored_name(&self.story), |run| run.profile)
+        self.expected
+            .as_ref()
+            .map_or_else(|| StoryKind::of_stored_name(&self.recipe.story), |run| run.profile)
     }
 
-    /// Returns the request that replays the finding with its recorded settings and fault *scripts*, which hold all that
+    /// Returns the recipe that replays the finding with its recorded settings and fault *scripts*, which hold all that
     /// the planners decided in each storm.
-    pub(crate) fn request(&self) -> RunRequest {
-        let Some(run) = &self.expected else { return self.original_request() };
-        self.original_request().with_scripts(&run.scripts).with_settings(run.settings.clone())
-    }
-
-    /// Returns the request without the recorded scripts and settings. Another version may plan other faults for it.
-    pub(crate) fn original_request(&self) -> RunRequest {
-        let mut request = RunRequest {
-            overrides: self.overrides.clone(),
-            until_ns: self.until_ns,
-            ..RunRequest::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule)
-        };
-        if let Some(run) = &self.expected {
-            request.inherited = run.lineage;
-            request.rules = run.rules.clone();
-            request.controls = run.known_controls();
-        }
-        self.migrate(&mut request);
-        request
+    pub(crate) fn replay(&self) -> Recipe {
+        let Some(run) = &self.expected else { return self.migrated() };
+        self.migrated().with_scripts(&run.scripts).with_settings(run.settings.clone())
     }
 
     /// Returns the failures that this finding stands for.
@@ -257,12 +224,12 @@ impl SavedRun {
         path: &Path,
         reproduction: Reproduction,
     ) -> io::Result<Vec<u8>> {
-        let mut programs = stories.hashes(&self.story).cloned();
+        let mut programs = stories.hashes(&self.recipe.story).cloned();
         let is_stream =
             path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|file| !file.is_file());
         let mut inputs = None;
         if self.profile().is_loaded_from_file() && !is_stream {
-            match InputStore::next_to(path).and_then(|store| inputs::save(&self.story, &store)) {
+            match InputStore::next_to(path).and_then(|store| inputs::save(&self.recipe.story, &store)) {
                 Ok(manifest_hash) => inputs = Some(manifest_hash),
                 // The finding matters more than its inputs.
                 Err(error) => print_note(format!("{}: its inputs are not recorded: {error}", path.display())),
@@ -297,8 +264,8 @@ pub fn manifest_of(finding: &Path) -> io::Result<Option<Manifest>> {
 }
 
 /// Returns the name of a finding's file, as the public `Finding::file_name` describes it.
-pub(crate) fn file_name(request: &RunRequest, overrides: &Overrides, until_ns: Option<u64>) -> String {
-    let mut name = request.name();
+pub(crate) fn file_name(recipe: &Recipe) -> String {
+    let (mut name, Recipe { overrides, until_ns, .. }) = (recipe.name(), recipe);
     if !overrides.is_empty() || until_ns.is_some() {
         let mut text = serde_json::to_string(overrides).unwrap_or_default();
         text.extend(until_ns.map(|until| until.to_string()));
@@ -370,10 +337,8 @@ mod tests {
 
     fn finding() -> SavedRun {
         let violation = Violation::new("always", "x stays", "x went");
-        SavedRun::new(
-            RunResult::lost("kv/lost_reply", 417, Some("late-ack"), Verdict::Safety, violation),
-            Overrides::default(),
-        )
+        let run = RunResult::lost("kv/lost_reply", 417, Some("late-ack"), Verdict::Safety, violation);
+        SavedRun::new(&Recipe::of(&run), run)
     }
 
     #[test]
@@ -381,7 +346,7 @@ mod tests {
         let mut names = std::collections::BTreeSet::from([finding().file_name()]);
         for value in 0..50 {
             let mut other = finding();
-            other.overrides.set("a/rand", 0, value);
+            other.recipe.overrides.set("a/rand", 0, value);
             let name = other.file_name();
             assert!(name.starts_with("kv.lost_reply-417-late-ack-") && name.ends_with(".json"), "{name}");
             assert!(names.insert(name), "{value}");

@@ -1,22 +1,23 @@
 //! Keeps the first run of each story file, so that checking its determinism (`cli/second_run.rs`) takes only one more.
 
-use super::{Campaign, RunRequest};
+use super::{Campaign, Recipe, RunRequest};
 use crate::outcome::{RunResult, names_story_file};
 
 /// A run with which a second run of its seed is compared.
 pub(crate) struct FirstRun {
-    pub(crate) request: RunRequest,
+    /// The index of the run in its campaign.
+    tag: usize,
+    pub(crate) recipe: Recipe,
     pub(crate) outcome: RunResult,
 }
 
 impl Campaign {
-    /// Keeps a story file's run if it is the earliest so far. A request's tag is its index in the campaign.
+    /// Keeps a story file's run if it is the earliest so far.
     pub(super) fn keep_if_first(&mut self, request: &RunRequest, outcome: &RunResult) {
-        if names_story_file(&request.story)
-            && self.first_run(&request.story).is_none_or(|first| request.tag < first.request.tag)
-        {
-            let request = RunRequest { coverage: None, ..request.clone() };
-            self.first_runs.insert(request.story.clone(), FirstRun { request, outcome: outcome.clone() });
+        let (tag, story) = (request.tag, &request.recipe.story);
+        if names_story_file(story) && self.first_run(story).is_none_or(|first| tag < first.tag) {
+            let first = FirstRun { tag, recipe: request.recipe.clone(), outcome: outcome.clone() };
+            self.first_runs.insert(story.clone(), first);
         }
     }
 

@@ -43,9 +43,9 @@ use std::{fs, io};
 
 pub(crate) use self::tally::known::{KnownFailures, is_same_story};
 use crate::outcome::{Controls, names_story_file};
-pub(crate) use crate::run::RunRequest;
 use crate::run::inputs::changes::hash_of_variables;
 use crate::run::{Catalog, source_coverage};
+pub(crate) use crate::run::{Recipe, RunRequest};
 use crate::story::Story;
 use crate::support::CommandError;
 use admission::{AssignedRun, BudgetGate, StoryCost};

@@ -344,7 +344,7 @@ impl Pool {
                 Some((request, ExitCause::Outside(status))) => {
                     print_wrapped_note(format!(
                         "a worker process was killed from outside ({status}); {}:{} is run again",
-                        request.story, request.seed
+                        request.recipe.story, request.recipe.seed
                     ));
                     self.to_retry.push_back(request);
                 }

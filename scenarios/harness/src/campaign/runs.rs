@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use super::blocks::SeedBlocks;
 use super::tally::rehearsal::{self, RehearsalSummary};
 use super::{
-    AssignedRun, BudgetGate, Campaign, KnownFailures, Pool, RunRequest, SavedRun, StoryTally, cannot_write,
-    write_atomically,
+    AssignedRun, BudgetGate, Campaign, KnownFailures, Pool, Recipe, RunRequest, SavedRun, StoryTally,
+    cannot_write, write_atomically,
 };
 use crate::outcome::{Failure, RunOptions, RunResult, StoryKind, Tolerance};
 use crate::run::source_coverage;
@@ -69,14 +69,15 @@ impl Campaign {
         report: ReportEvent<'_>,
     ) -> Result<(), CommandError> {
         let path = self.save_finding(&run)?;
-        let tally = self.state.tallies.iter_mut().find(|tally| tally.story == run.story);
+        let tally = self.state.tallies.iter_mut().find(|tally| tally.story == run.recipe.story);
         let (Some(tally), Some(mut outcome)) = (tally, run.expected.clone()) else { return Ok(()) };
         // Refer to the file, unless story, seed, bug and schedule are enough to replay the run.
-        outcome.file = (!run.original_request().is_plain()).then(|| path.display().to_string());
+        outcome.file = (!run.recipe.is_plain()).then(|| path.display().to_string());
         let regressions: Vec<_> =
             fixed.iter().flat_map(|old| outcome.recurrences(old, Tolerance::OtherBuild)).collect();
         tally.regressions.extend(regressions.iter().map(|failure| failure.key()));
-        let has_unknown = outcome.failures.iter().any(|failure| known.entry(failure, &run.story).is_none());
+        let has_unknown =
+            outcome.failures.iter().any(|failure| known.entry(failure, &run.recipe.story).is_none());
         if !regressions.is_empty() || has_unknown {
             report(CampaignEvent::Failure(&outcome, &outcome.reference()))?;
         }
@@ -93,11 +94,11 @@ impl Campaign {
         titles: fn(&RunResult) -> String,
     ) -> Result<Vec<RunResult>, CommandError> {
         let stories = self.chosen.iter().filter(|story| self.done() == 0 && rehearsal::is_possible(story));
-        let requests = stories.map(|story| RunRequest {
+        let recipes = stories.map(|story| Recipe {
             rules: RunOptions { settings: self.plan().setting_rules(), ..known.rules(story.name()) },
-            ..rehearsal::request(story)
+            ..rehearsal::recipe(story)
         });
-        let outcomes = pool.run_all(requests.collect())?;
+        let outcomes = pool.run_all(recipes.collect())?;
         for outcome in &outcomes {
             if outcome.examination.rehearsal.has_begun {
                 self.controls.insert(outcome.story.clone(), outcome.as_controls());
@@ -151,7 +152,7 @@ impl Campaign {
             while has_batches && request.batch.len() + 1 < size.min(MAX_BATCH) {
                 let tag = request.tag + request.batch.len() + 1;
                 let Some(next) = blocks.next_if(worker, |next| next.tag == tag) else { break };
-                request.batch.push((next.seed, next.schedule));
+                request.batch.push((next.recipe.seed, next.recipe.schedule));
             }
             Some(request)
         };
@@ -205,16 +206,11 @@ impl Campaign {
         let (controls, command) = (self.controls.clone(), self.command.clone());
         self.state.remaining_runs().map_while(move |index| {
             let (story, seed) = plan.run(index)?;
-            let request = plan.schedule.request(&stories[story], seed, plan.bug.as_deref());
-            Some(RunRequest {
-                tag: usize::try_from(index).ok()?,
-                may_branch: stories[story].starts.is_some(),
-                rules: options[story].clone(),
-                controls: controls.get(&request.story).cloned(),
-                command: command.clone(),
-                coverage: coverage.clone(),
-                ..request
-            })
+            let recipe = plan.schedule.recipe(&stories[story], seed, plan.bug.as_deref());
+            let (rules, controls) = (options[story].clone(), controls.get(&recipe.story).cloned());
+            let mut request = Recipe { rules, controls, command: command.clone(), ..recipe }.request();
+            request.outputs.coverage.clone_from(&coverage);
+            Some(request.branching(stories[story].starts.is_some()).tagged(usize::try_from(index).ok()?))
         })
     }
 
@@ -239,11 +235,13 @@ impl Campaign {
     ) -> Result<(), CommandError> {
         let known = outcome.failures.iter().filter(|failure| outcome.rules.knows(failure)).count();
         let has_unknown = known < outcome.failures.len();
-        for (path, finding) in self.corpus_findings.iter().filter(|(_, kept)| kept.story == outcome.story) {
+        for (path, finding) in
+            self.corpus_findings.iter().filter(|(_, kept)| kept.recipe.story == outcome.story)
+        {
             super::FixRecord::withdraw_if_back(finding, path, &outcome);
         }
         let path = (!outcome.failures.is_empty() && self.lock.is_some())
-            .then(|| SavedRun::new(outcome.clone(), request.overrides.clone()).path_in(&self.folder));
+            .then(|| SavedRun::new(&request.recipe, outcome.clone()).path_in(&self.folder));
         // A replay by seed alone may stop at the known failure and miss the others, so refer to the finding.
         if known > 0 && outcome.failures.len() > 1 {
             outcome.file = path.as_ref().map(|path| path.display().to_string());
@@ -255,7 +253,7 @@ impl Campaign {
         let update = tally.count_saved(&outcome, path.as_deref().and_then(Path::file_name));
         let mut saved = Ok(());
         if update.needs_file && path.is_some() {
-            saved = self.save_finding(&SavedRun::new(outcome.clone(), request.overrides.clone())).map(drop);
+            saved = self.save_finding(&SavedRun::new(&request.recipe, outcome.clone())).map(drop);
         }
         // Report the failure even if it could not be saved.
         if update.is_new && has_unknown {

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-use super::{KnownFailures, RunRequest};
+use super::{KnownFailures, Recipe};
 use crate::story::Story;
 
 /// The schedules of a campaign: one for all seeds, or several.
@@ -22,14 +22,14 @@ pub(crate) enum Schedules {
 
 impl Schedules {
     /// Returns the run that a seed stands for. All commands get it here, so that they agree on it.
-    pub(crate) fn request(self, story: &Story, seed: u64, bug: Option<&str>) -> RunRequest {
+    pub(crate) fn recipe(self, story: &Story, seed: u64, bug: Option<&str>) -> Recipe {
         let schedule = match self {
             Schedules::One(schedule) => schedule,
             Schedules::Portfolio => story.schedule_of(seed),
         };
         // Let the run continue past the failures that the story lists as known.
         let rules = KnownFailures::default().with_those_of(story).rules(story.name());
-        RunRequest { schedule, rules, ..RunRequest::new(story.name(), seed, bug) }
+        Recipe { schedule, rules, ..Recipe::of_seed(story.name(), seed, bug) }
     }
 }
 

@@ -124,7 +124,7 @@ fn report_hangs(servers: &[Arc<guard::ForkServer>]) -> ! {
 /// Starts the clock of an attempt. Its CPU time gets 50 % extra: a slow run ends by itself at the timeout, and then needs
 /// time to write its trace.
 fn begin_attempt(request: &RunRequest) {
-    let timeout = request.timeout.unwrap_or(Duration::MAX);
+    let timeout = request.limits.timeout.unwrap_or(Duration::MAX);
     let cpu_deadline = cpu_time().saturating_add(timeout).saturating_add(timeout / 2);
     *lock(&IN_PROGRESS) = Some(RunInProgress { cpu_deadline, clock: Stopwatch::start(), timeout });
 }
@@ -133,7 +133,7 @@ fn begin_attempt(request: &RunRequest) {
 fn answer(
     runner: &mut Runner<WorkerHost>,
     stories: &Catalog,
-    request: RunRequest,
+    mut request: RunRequest,
     limits: Limits,
 ) -> io::Result<()> {
     let total_cpu = |host: &WorkerHost| {
@@ -146,8 +146,8 @@ fn answer(
     if timeout != limits.timeout() {
         send(&format!("{TIMEOUT}{}", timeout.as_millis()))?;
     }
-    let (memory, line_reader) = (Some(limits.memory), stories.line_reader());
-    let mut request = RunRequest { timeout: Some(timeout), memory, line_reader, ..request };
+    (request.limits.timeout, request.limits.memory) = (Some(timeout), Some(limits.memory));
+    request.line_reader = stories.line_reader();
     let (mut batch, mut passed) = (std::mem::take(&mut request.batch).into_iter(), StoryTally::default());
     // The code under test may have closed stderr.
     _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
@@ -161,7 +161,7 @@ fn answer(
             });
         let Some(next) = batch.next().filter(|_| result.verdict == Verdict::Holds) else { break result };
         passed.count(&result);
-        (request.seed, request.schedule) = next;
+        (request.recipe.seed, request.recipe.schedule) = next;
     };
     *lock(&IN_PROGRESS) = None;
     ANSWERED.fetch_add(1, Relaxed);

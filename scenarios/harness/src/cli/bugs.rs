@@ -140,8 +140,8 @@ impl BugSearch {
                 return None;
             }
             self.started_seeds += 1;
-            let request = options.schedule.request(story, options.from.wrapping_add(index), Some(self.bug));
-            Some(RunRequest { tag: index as usize, ..request })
+            let recipe = options.schedule.recipe(story, options.from.wrapping_add(index), Some(self.bug));
+            Some(recipe.request().tagged(index as usize))
         };
         let mut done = |request: &RunRequest, outcome: RunResult| {
             progress.step();

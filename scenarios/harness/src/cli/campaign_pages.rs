@@ -6,7 +6,7 @@ use std::path::Path;
 use super::failure::FailureJob;
 use super::html::save;
 use super::shrink::default_budget;
-use crate::campaign::{FailureReport, RunRequest, SavedRun, Workers};
+use crate::campaign::{FailureReport, Recipe, SavedRun, Workers};
 use crate::diagnosis::shrink::ShrinkBudget;
 use crate::report::Overview;
 use crate::report::html::CampaignPage;
@@ -49,20 +49,18 @@ fn write_failure(
     workers: Workers,
 ) -> CommandResult<String> {
     // A failure has no count of `runs` if only a finding of the corpus had it.
-    let request = match (&outcome.file, runs) {
-        (Some(file), None) => SavedRun::load(Path::new(file)).map_err(CommandError::Usage)?.request(),
-        _ => RunRequest::of(outcome),
+    let recipe = match (&outcome.file, runs) {
+        (Some(file), None) => SavedRun::load(Path::new(file)).map_err(CommandError::Usage)?.replay(),
+        _ => Recipe::of(outcome),
     };
     let id = failure.id();
     let suffix = if outcome.failures.first() == Some(failure) { String::new() } else { format!("-{id}") };
-    let name = format!("{}{suffix}.html", request.name());
+    let name = format!("{}{suffix}.html", recipe.name());
     let budget = ShrinkBudget { budget: SHRINK_RUNS_PER_PAGE, ..default_budget(outcome.profile, workers) };
     if failure.verdict.is_failure() || failure.is_of_system() {
         print_wrapped_note(format!("shrinking {replay} for its HTML report"));
     }
     let (focus, reference, page) = (Some(*failure), replay.clone(), folder.join(&name));
-    FailureJob { stories, request, focus, budget, finding: None, reference, page }
-        .handle(&mut |_| {})?
-        .page?;
+    FailureJob { stories, recipe, focus, budget, finding: None, reference, page }.handle(&mut |_| {})?.page?;
     Ok(name)
 }

@@ -1,6 +1,6 @@
 //! Prepares a finding for `stormglass confirm`, whose front end runs it on the real kernel.
 //!
-//! A real run has other timing, so its seed alone would give other faults. The request therefore gets the finding's
+//! A real run has other timing, so its seed alone would give other faults. The recipe therefore gets the finding's
 //! faults: as *steps*, which list those that a fault strategy has applied, and as *overrides*, which fix single random
 //! decisions. To *calm* a stream of decisions is to give all of them their fault-free value.
 
@@ -15,7 +15,7 @@ use stormglass_sim::{Schedule, World};
 
 use crate::Story;
 use crate::campaign::replayable_manifest;
-use crate::campaign::{Limits, RunRequest, SavedRun};
+use crate::campaign::{Limits, Recipe, RunRequest, SavedRun};
 use crate::faults::AppliedFault;
 use crate::outcome::{RunResult, Tolerance};
 use crate::run::{self, inputs};
@@ -103,21 +103,21 @@ pub struct Confirmation {
 impl Confirmation {
     /// Replays the finding at `path`, with its recorded inputs if it has any, and derives the real run from that.
     /// `current` describes the same run, using the version of the story that is now on the host.
-    pub fn prepare(path: &Path, current: RunRequest, limits: Limits) -> CommandResult<Confirmation> {
+    pub fn prepare(path: &Path, current: Recipe, limits: Limits) -> CommandResult<Confirmation> {
         let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
         let manifest = replayable_manifest(path);
         let files = manifest.iter().flat_map(|manifest| manifest.contents());
         let libraries =
             files.map(|file| PathBuf::from(&file.query.name)).filter(|path| is_library(path)).collect();
-        let replay = |request| limits.pool(1).record(request);
+        let replay = |recipe| limits.pool(1).record(recipe);
         let (outcome, decisions) = match manifest {
-            Some(manifest) => inputs::with_recorded(manifest, || replay(finding.request()))??,
+            Some(manifest) => inputs::with_recorded(manifest, || replay(finding.replay()))??,
             None => replay(current.clone())?,
         };
         let has_replayed = finding.is_repeated_by(&outcome);
         // Drop the schedule and the end time: Linux schedules a real run, which may fail later.
-        let mut request = RunRequest { schedule: Schedule::default(), until_ns: None, ..current };
-        pin_faults(&mut request.overrides, &decisions);
+        let mut recipe = Recipe { schedule: Schedule::default(), until_ns: None, ..current };
+        pin_faults(&mut recipe.overrides, &decisions);
         let faulty: Vec<_> =
             decisions.into_iter().filter(|decision| decision.value != decision.calm).collect();
         let has_jitter =
@@ -130,21 +130,26 @@ impl Confirmation {
         // No steps usually means that none were recorded. But a failed run with a fault strategy records all of them, so it
         // really had no faults, and must get none.
         if !steps.is_empty() || (!outcome.tested.strategies.is_empty() && outcome.verdict.is_failure()) {
-            request =
-                request.with_scripts(&outcome.scripts).with_steps(real_steps(steps.clone(), &mut missing));
+            recipe =
+                recipe.with_scripts(&outcome.scripts).with_steps(real_steps(steps.clone(), &mut missing));
         }
         // Switch off the planned faults of every kind that cannot be injected.
         for name in FaultName::all().filter(|name| !can_inject(*name)) {
-            request.overrides.calm(planned_fault_stream(name));
+            recipe.overrides.calm(planned_fault_stream(name));
         }
-        Ok(Confirmation { run: RealRun { request, has_jitter, libraries }, missing, has_replayed, finding })
+        Ok(Confirmation {
+            run: RealRun { request: recipe.request(), has_jitter, libraries },
+            missing,
+            has_replayed,
+            finding,
+        })
     }
 
     /// Brings back the clients and operations that `shrink` has removed.
     pub fn restore_workload(&mut self) {
         let is_of_workload =
             |name: &str| matches!(name.into(), RandomStream::Clients | RandomStream::Step(_));
-        let overrides = &mut self.run.request.overrides;
+        let overrides = &mut self.run.request.recipe.overrides;
         overrides.calm_streams.retain(|stream| !is_of_workload(stream));
         overrides.points.retain(|stream, _| !is_of_workload(stream));
     }

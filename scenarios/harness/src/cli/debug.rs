@@ -18,10 +18,10 @@ use super::run_text::describe;
 use super::select;
 use super::single_run::repeat;
 use super::subject::{RunArgs, SelectedRun};
-use crate::campaign::{Limits, RunRequest};
+use crate::campaign::{Limits, Recipe, RunRequest};
 use crate::outcome::{RunResult, StoryKind, Verdict, ViolationKind};
 use crate::run::Catalog;
-use crate::run::{DebugRequest, ObservedRun};
+use crate::run::DebugRequest;
 use crate::support::prefix::prefix;
 use crate::support::test_program::pass_arguments;
 use crate::support::{
@@ -80,12 +80,12 @@ pub(crate) struct DebugCommand {
 impl DebugCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
-        let request = &subject.request;
+        let recipe = &subject.recipe;
         // The story is no Rust story if it is not in the list, or if a front end has set a command prefix.
         let has_only_executables =
-            stories.iter().all(|story| story.name() != request.story) || !prefix().is_empty();
+            stories.iter().all(|story| story.name() != recipe.story) || !prefix().is_empty();
         if let Some(how) = &self.here {
-            return self.run_here(stories, request, how == THREADS);
+            return self.run_here(stories, recipe, how == THREADS);
         }
         if let Some(folder) = &self.cores {
             return self.write_cores(stories, subject, folder);
@@ -98,7 +98,7 @@ impl DebugCommand {
             return self.write_cores(stories, subject, Path::new("cores"));
         }
         // A trial run shows whether the Rust story starts executables, and whether its tasks need threads.
-        let trial = repeat(request.clone(), self.limits)?;
+        let trial = repeat(recipe.clone(), self.limits)?;
         if self.has_stop_point() && trial.profile == StoryKind::Executables {
             return self.follow_executable(stories, subject);
         }
@@ -111,16 +111,16 @@ impl DebugCommand {
 
     /// Lets the front end serve a debugger, and then prints how the run has ended.
     fn follow_executable(&self, stories: &Catalog, subject: SelectedRun) -> CommandResult {
-        let SelectedRun { request, source, file } = subject;
-        let request = RunRequest { memory: Some(self.limits.memory), ..request };
+        let SelectedRun { recipe, source, file } = subject;
+
         let refuse =
             |why| CommandError::usage(format!("{why}; `--cores DIR --at TIME` writes core files instead"));
         if !debugger::IS_SUPPORTED {
             stormglass_sim::process::check_tracing().map_err(CommandError::Usage)?;
             return Err(refuse("stepping through an executable needs Linux on x86-64"));
         }
-        let story = stories.story_of(&request).map_err(CommandError::Usage)?;
-        if story.has_trials() {
+        let run = self.limits.observed_run(stories, recipe)?;
+        if run.story.has_trials() {
             return Err(CommandError::usage(
                 "--listen and --process are for story files; without them, `debug` runs this test under gdb",
             ));
@@ -128,10 +128,10 @@ impl DebugCommand {
         let serve = stories
             .debug_server
             .ok_or_else(|| refuse("stepping through an executable needs the package `stormglass`"))?;
-        let timeout = self.limits.timeout.or(story.timeout).or(Some(self.limits.timeout()));
+
         let folder = tempfile::tempdir()?;
         let outcome = serve(DebugRequest {
-            run: ObservedRun { story, request: RunRequest { timeout, ..request } },
+            run,
             story_of: &|request| stories.story_of(request).ok(),
             node: self.node.clone(),
             at: self.at.unwrap_or_default(),
@@ -203,15 +203,15 @@ impl DebugCommand {
     }
 
     /// Makes the run that gdb watches.
-    fn run_here(&self, stories: &Catalog, request: &RunRequest, on_threads: bool) -> CommandResult {
-        let story = select::story(stories, &request.story)?;
+    fn run_here(&self, stories: &Catalog, recipe: &Recipe, on_threads: bool) -> CommandResult {
+        let story = select::story(stories, &recipe.story)?;
         let at = self.at.unwrap_or_default();
         if self.has_stop_point() {
             debugger::stop_at(self.node.clone(), at);
         }
         // Use this process instead of a fork, since it is the one that gdb watches.
-        let outcome =
-            crate::runner::under_debugger(story, request, on_threads).map_err(CommandError::Internal)?;
+        let outcome = crate::runner::under_debugger(story, &recipe.clone().request(), on_threads)
+            .map_err(CommandError::Internal)?;
         print_line(&self.describe(stories, &outcome))?;
         if self.has_stop_point() && !debugger::has_stopped() {
             let node =
@@ -230,12 +230,13 @@ impl DebugCommand {
 
     /// Makes the run, which writes `NODE-PID.core` for each executable into a new subfolder, and prints the backtraces.
     fn write_cores(&self, stories: &Catalog, subject: SelectedRun, parent: &Path) -> CommandResult {
-        let SelectedRun { request, source, .. } = subject;
+        let SelectedRun { recipe, source, .. } = subject;
         let unusable = |error| CommandError::usage(format!("--cores {}: {error}", parent.display()));
         std::fs::create_dir_all(parent).map_err(unusable)?;
-        let name_start = format!("{}-", request.name());
+        let name_start = format!("{}-", recipe.name());
         let folder = tempfile::Builder::new().prefix(&name_start).tempdir_in(parent).map_err(unusable)?;
-        let request = RunRequest { cores: Some(std::path::absolute(folder.path())?), ..request };
+        let mut request = recipe.request();
+        request.outputs.cores = Some(std::path::absolute(folder.path())?);
         let exit_code = self.run_for_cores(stories, request)?;
         let mut cores = Vec::new();
         for entry in std::fs::read_dir(folder.path())?.collect::<Result<Vec<_>, _>>()? {
@@ -283,10 +284,10 @@ impl DebugCommand {
     }
 
     /// Makes the run until `--at`, or to its end. Returns the exit code.
-    fn run_for_cores(&self, stories: &Catalog, request: RunRequest) -> CommandResult {
+    fn run_for_cores(&self, stories: &Catalog, mut request: RunRequest) -> CommandResult {
         let at_ns = self.at.map(nanos);
-        let until_ns = request.until_ns.into_iter().chain(at_ns).min();
-        let outcome = repeat(RunRequest { until_ns, ..request }, self.limits)?;
+        request.recipe.until_ns = request.recipe.until_ns.into_iter().chain(at_ns).min();
+        let outcome = repeat(request, self.limits)?;
         if at_ns.is_none() || outcome.verdict == Verdict::Broken {
             print_line(&self.describe(stories, &outcome))?;
             return Ok(outcome.verdict.exit_code());

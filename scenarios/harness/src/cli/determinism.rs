@@ -12,7 +12,7 @@ use super::single_run::if_written;
 use super::subject::RunArgs;
 use super::trace_diff::{DifferenceReport, TracedRun, trace_diff};
 use super::{args, select};
-use crate::campaign::{RunRequest, Schedules, Workers};
+use crate::campaign::{Recipe, RunRequest, Schedules, Workers};
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, Verdict, names_story_file};
 use crate::report::{self, run_name};
@@ -65,24 +65,23 @@ type Outcomes = BTreeMap<(String, u64), RunResult>;
 impl DeterminismCommand {
     /// Makes all runs in this program, then again in each other build, and explains the first pair that differs.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let mut requests = self.requests(stories)?;
+        let mut recipes = self.recipes(stories)?;
         // The builds that repeat the runs. `None` stands for this program.
         let others: Vec<Option<&Path>> = match &self.against[..] {
             [] => vec![None],
             given => given.iter().map(|program| Some(program.as_path())).collect(),
         };
         for program in &self.against {
-            self.try_out(program, &requests)?;
+            self.try_out(program, &recipes)?;
         }
-        let progress = Progress::new(Some(((1 + others.len()) * requests.len()) as u64));
+        let progress = Progress::new(Some(((1 + others.len()) * recipes.len()) as u64));
         // Only the first pass may continue from boot snapshots, as a campaign does, so the comparison tests those too.
-        let branches: Vec<_> =
-            requests.iter().map(|request| RunRequest { may_branch: true, ..request.clone() }).collect();
-        let first = self.run_all(None, &branches, &progress)?;
+
+        let first = self.run_all(None, &recipes, true, &progress)?;
         // Repeat the runs in reverse order and in new processes, to expose state that leaks from one seed to the next.
-        requests.reverse();
+        recipes.reverse();
         for other in others {
-            let second = self.run_all(other, &requests, &progress)?;
+            let second = self.run_all(other, &recipes, false, &progress)?;
             for ((story, seed), one) in &first {
                 let two = &second[&(story.clone(), *seed)];
                 if same(one, two) {
@@ -94,8 +93,8 @@ impl DeterminismCommand {
                 if !self.json {
                     print_line(&format!("{}: {differs}{place}\n{}", run_name(one), contrast(one, two)))?;
                 }
-                let request = requests.iter().find(|it| it.story == *story && it.seed == *seed);
-                self.explain_difference(other, request.expect("the seed was run"))?;
+                let recipe = recipes.iter().find(|it| it.story == *story && it.seed == *seed);
+                self.explain_difference(other, recipe.expect("the seed was run"))?;
                 return Ok(1);
             }
         }
@@ -110,8 +109,8 @@ impl DeterminismCommand {
     }
 
     /// Checks that another build can make the first run, before the long work begins.
-    fn try_out(&self, program: &Path, requests: &[RunRequest]) -> CommandResult<()> {
-        let mut first = requests.first().cloned();
+    fn try_out(&self, program: &Path, recipes: &[Recipe]) -> CommandResult<()> {
+        let mut first = recipes.first().cloned().map(Recipe::request);
         let mut pool = self.workers.at_any_addresses().one().of_program(Some(program));
         let tried = pool.drive(&mut || first.take(), &mut |_, _| {});
         tried.map_err(|error| CommandError::usage(format!("--against {}: {error}", program.display())))
@@ -142,7 +141,7 @@ impl DeterminismCommand {
         Ok(print_line(&format!("{runs} {places}: {}, combined digest {digest}", "no difference".green()))?)
     }
 
-    fn requests(&self, stories: &Catalog) -> CommandResult<Vec<RunRequest>> {
+    fn recipes(&self, stories: &Catalog) -> CommandResult<Vec<Recipe>> {
         let bug = self.bug.as_deref();
         // A seed, in any of its spellings, or a finding selects a single run.
         if let [what, rest @ ..] = &self.stories[..]
@@ -154,59 +153,60 @@ impl DeterminismCommand {
                 RunName { what: what.clone(), rest: rest.to_vec(), seed: self.seed, bug: self.bug.clone() };
             let run =
                 RunArgs { name, schedule: self.schedule, strategy: self.strategy, ..RunArgs::default() };
-            return Ok(vec![run.subject(stories)?.request]);
+            return Ok(vec![run.subject(stories)?.recipe]);
         }
         let chosen = select::with_bug(stories, select::stories(stories, &self.stories)?, bug)?;
-        let mut requests = Vec::new();
+        let mut recipes = Vec::new();
         for n in 0..self.seeds {
             for story in &chosen {
-                let mut request =
-                    self.schedule.unwrap_or_default().request(story, self.from.wrapping_add(n), bug);
-                request.rules.strategy = self.strategy.unwrap_or_default();
-                requests.push(request);
+                let mut recipe =
+                    self.schedule.unwrap_or_default().recipe(story, self.from.wrapping_add(n), bug);
+                recipe.rules.strategy = self.strategy.unwrap_or_default();
+                recipes.push(recipe);
             }
         }
-        Ok(requests)
+        Ok(recipes)
     }
 
-    /// Runs all requests. Memory addresses differ between passes, which exposes code that depends on them.
+    /// Runs all recipes. Memory addresses differ between passes, which exposes code that depends on them.
     fn run_all(
         &self,
         program: Option<&Path>,
-        requests: &[RunRequest],
+        recipes: &[Recipe],
+        may_branch: bool,
         progress: &Progress,
     ) -> CommandResult<Outcomes> {
         let mut outcomes = BTreeMap::new();
         let mut keep = |request: &RunRequest, outcome| {
             progress.step();
-            outcomes.insert((request.story.clone(), request.seed), outcome);
+            outcomes.insert((request.recipe.story.clone(), request.recipe.seed), outcome);
         };
         // Runs that need a fork, as linked processes do, are set aside and repeated at fixed addresses.
         let mut need_fork = Vec::new();
         let mut sort = |request: &RunRequest, outcome: RunResult| {
             if outcome.lacks_isolation() { need_fork.push(request.clone()) } else { keep(request, outcome) }
         };
-        let mut queue = requests.iter().cloned();
+        let mut queue = recipes.iter().map(|recipe| recipe.clone().request().branching(may_branch));
         self.workers.at_any_addresses().pool().of_program(program).drive(&mut || queue.next(), &mut sort)?;
         let mut queue = need_fork.into_iter();
         self.workers.pool().of_program(program).drive(&mut || queue.next(), &mut keep)?;
         Ok(outcomes)
     }
 
-    /// Runs a request in a new process, and returns its trace and decisions.
+    /// Runs a recipe in a new process, and returns its trace and decisions.
     fn record(
         &self,
         program: Option<&Path>,
-        request: &RunRequest,
+        recipe: &Recipe,
         label: &str,
     ) -> CommandResult<(PathBuf, TracedRun)> {
         // The folder of findings gets uploaded, and a trace shows what programs pass through pipes and sockets.
-        let is_private = names_story_file(&request.story) && inputs::has_private(&request.story);
+        let is_private = names_story_file(&recipe.story) && inputs::has_private(&recipe.story);
         let folder = if is_private { cache::private_folder()? } else { self.findings.clone() };
-        let path = folder.join(format!("{}.{label}.trace.jsonl", request.name()));
+        let path = folder.join(format!("{}.{label}.trace.jsonl", recipe.name()));
         let path =
             std::path::absolute(super::output::output_or(None, path, crate::support::FileKind::Trace)?)?;
-        let request = RunRequest { trace: Some(path.clone()), ..request.clone() };
+        let request = recipe.clone().request().traced_to(path.clone());
         // Remove any trace that an earlier invocation has left, so that it is not mistaken for this run's.
         _ = std::fs::remove_file(&path);
         let (outcome, mut decisions) =
@@ -219,14 +219,14 @@ impl DeterminismCommand {
     }
 
     /// Prints the first event that differs, and saves the two traces.
-    fn explain_difference(&self, other: Option<&Path>, request: &RunRequest) -> CommandResult<()> {
+    fn explain_difference(&self, other: Option<&Path>, recipe: &Recipe) -> CommandResult<()> {
         std::fs::create_dir_all(&self.findings)?;
-        let (first_path, first) = self.record(None, request, "a")?;
+        let (first_path, first) = self.record(None, recipe, "a")?;
         let mut second_path = PathBuf::new();
         let mut diff = None;
         // Two runs of code that is not deterministic may be equal by chance.
         for _ in 0..ATTEMPTS {
-            let (path, second) = self.record(other, request, "b")?;
+            let (path, second) = self.record(other, recipe, "b")?;
             second_path = path;
             diff = trace_diff(&first, &second);
             if diff.is_some() {
@@ -235,7 +235,7 @@ impl DeterminismCommand {
         }
         if self.json {
             let traces = &[first_path, second_path];
-            let RunRequest { story, seed, .. } = request;
+            let Recipe { story, seed, .. } = recipe;
             let json = DifferenceReport { story, seed: *seed, beside: other, diff: diff.as_ref(), traces };
             return Ok(print_json(&json)?);
         }

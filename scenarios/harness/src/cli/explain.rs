@@ -15,7 +15,7 @@ use super::progress::Progress;
 use super::run_text::{Verbosity, excerpt_of_trace};
 use super::single_run::repeat_with_trace;
 use super::subject::RunArgs;
-use crate::campaign::{RunRequest, Workers};
+use crate::campaign::{Recipe, Workers};
 use crate::diagnosis::explain::{DecisiveStep, ExplainBudget, Explanation, FailureEstimate, explain, plot};
 use crate::report;
 use crate::report::html::HtmlReport;
@@ -71,10 +71,10 @@ impl ExplainCommand {
             return Ok(0);
         }
         let subject = self.run.subject(stories)?;
-        let request = &subject.request;
+        let recipe = &subject.recipe;
         let budget = ExplainBudget { workers: self.workers, moments: self.moments, futures: self.futures };
         let progress = Progress::searching();
-        let found = explain(request.clone(), &budget, &mut |runs| progress.message(format!("{runs} runs")))?;
+        let found = explain(recipe.clone(), &budget, &mut |runs| progress.message(format!("{runs} runs")))?;
         drop(progress);
         let outcome = &found.outcome;
         let json = ExplainJson {
@@ -91,7 +91,7 @@ impl ExplainCommand {
         }
         let limits = self.workers.limits();
         let run_arguments = self.run.arguments_to_repeat(stories, subject.file.is_some(), outcome, limits);
-        let fault_free = FaultFreeRun::new(request, limits, self.html.as_deref())?;
+        let fault_free = FaultFreeRun::new(recipe, limits, self.html.as_deref())?;
         let (_, trace) = repeat_with_trace(fault_free.logged_request(), limits)?;
         let summary = subject.shrink_summary();
         if self.json {
@@ -109,7 +109,7 @@ impl ExplainCommand {
             // Compare with a future that has passed, or else with the run without faults.
             let passing;
             let mut page = if let Some(overrides) = found.holding.clone() {
-                (_, passing) = repeat_with_trace(RunRequest { overrides, ..request.clone() }, limits)?;
+                (_, passing) = repeat_with_trace(Recipe { overrides, ..recipe.clone() }, limits)?;
                 let label = "a passing run that is the same until the decision";
                 let other = passing.as_deref().map(|trace| (label, trace));
                 HtmlReport { summary, other, ..HtmlReport::of(outcome) }

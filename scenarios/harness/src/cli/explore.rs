@@ -14,7 +14,7 @@ use super::progress::Progress;
 use super::run_name::RunName;
 use super::select;
 use super::subject::RunArgs;
-use crate::campaign::{RunRequest, SavedRun, write_atomically};
+use crate::campaign::{Recipe, SavedRun, write_atomically};
 use crate::outcome::{RunOrigin, RunResult, Verdict};
 use crate::run::Catalog;
 use crate::support::{CommandError, CommandResult, Stopwatch, print_json, print_line, shell_word, span};
@@ -57,7 +57,7 @@ struct ExploreJson<'a> {
 impl ExploreCommand {
     pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
         let run_args = RunArgs { name: std::mem::take(&mut self.name), ..RunArgs::default() };
-        let RunRequest { story, seed, bug, .. } = run_args.select(stories, Some(0))?.request;
+        let Recipe { story, seed, bug, .. } = run_args.select(stories, Some(0))?.recipe;
         if stories.profile(&story).is_loaded_from_file() {
             return Err(CommandError::usage(
                 "executables have too many orders of events to explore: use `fuzz`",
@@ -68,7 +68,8 @@ impl ExploreCommand {
             let why = "only a test with the setting `native = true` can be explored";
             return Err(CommandError::usage(format!("{}: {why}", story.name())));
         }
-        let request = RunRequest::new(story.name(), seed, bug.as_deref()).under(Schedule::Asynchronous);
+        let recipe = Recipe::of_seed(story.name(), seed, bug.as_deref()).under(Schedule::Asynchronous);
+        let request = recipe.clone().request();
         let (clock, progress) = (Stopwatch::start(), Progress::searching());
         let mut search = Search::new(self.budget);
         let mut found = None;
@@ -80,18 +81,19 @@ impl ExploreCommand {
                 progress.message(format!("{} schedules", search.explored().schedules));
             }
             if outcome.violation().is_some() {
-                found = Some(SavedRun::new(RunResult { lineage: RunOrigin::Altered, ..outcome }, overrides));
+                let outcome = RunResult { lineage: RunOrigin::Altered, ..outcome };
+                found = Some(SavedRun::new(&Recipe { overrides, ..recipe.clone() }, outcome));
                 break;
             }
         }
         drop(progress);
-        self.print(&request, &search.explored(), found, clock.elapsed())
+        self.print(&recipe, &search.explored(), found, clock.elapsed())
     }
 
     /// Saves the finding, and prints the result.
     fn print(
         &self,
-        request: &RunRequest,
+        recipe: &Recipe,
         explored: &Explored,
         found: Option<SavedRun>,
         took: Duration,
@@ -106,7 +108,7 @@ impl ExploreCommand {
         let failure = found.as_ref().and_then(|finding| finding.expected.as_ref());
         let Explored { schedules, redundant, longest, complete } = *explored;
         if self.json {
-            let (story, seed) = (request.story.as_str(), request.seed);
+            let (story, seed) = (recipe.story.as_str(), recipe.seed);
             print_json(&ExploreJson { story, seed, schedules, redundant, longest, complete, failure, file })?;
         } else {
             if let (Some(outcome), Some(file)) = (failure, &file) {
@@ -122,7 +124,7 @@ impl ExploreCommand {
                 let state = "not explored completely".yellow();
                 format!("{state}: no failure in {schedules} schedules, in {took}.\n  Raise --budget.")
             };
-            print_line(&format!("{}: {result}", request.story.bold()))?;
+            print_line(&format!("{}: {result}", recipe.story.bold()))?;
         }
         let verdict = match failure {
             Some(outcome) => outcome.verdict,

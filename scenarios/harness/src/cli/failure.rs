@@ -7,7 +7,7 @@ use super::run_text::excerpt_of_trace;
 use super::shrink::default_budget;
 use super::single_run::{repeat, repeat_with_trace};
 use crate::campaign::{
-    Reproduction, RunRequest, SavedRun, TimeBudget, Workers, free_path, ids_of, write_atomically,
+    Recipe, Reproduction, SavedRun, TimeBudget, Workers, free_path, ids_of, write_atomically,
 };
 use crate::diagnosis::shrink::{Minimality, RunSize, ShrinkBudget, shrink};
 use crate::outcome::{Failure, RunResult, Tolerance, ViolationKind};
@@ -20,7 +20,7 @@ use stormglass_sim::chance::Overrides;
 /// A failed run, and what to do with it.
 pub(crate) struct FailureJob<'a> {
     pub(crate) stories: &'a Catalog,
-    pub(crate) request: RunRequest,
+    pub(crate) recipe: Recipe,
     /// The failure to keep, if it is not the first.
     pub(crate) focus: Option<&'a Failure>,
     /// Its `time` is zero if the run is not to be shrunk.
@@ -48,16 +48,16 @@ pub(crate) struct HandledFailure {
 impl FailureJob<'_> {
     /// Does the job. `progress` gets each smaller size.
     pub(crate) fn handle(self, progress: &mut dyn FnMut(&RunSize)) -> CommandResult<HandledFailure> {
-        let Self { stories, mut request, focus, budget, finding: file, mut reference, page } = self;
+        let Self { stories, mut recipe, focus, budget, finding: file, mut reference, page } = self;
         let (ids, limits) = (Vec::from_iter(focus.map(|it| it.id())), budget.workers.limits());
         let shrunk =
-            (!budget.time.amount().is_zero()).then(|| shrink(request.clone(), &ids, &budget, progress));
-        let (mut summary, mut finding) = (None, None);
+            (!budget.time.amount().is_zero()).then(|| shrink(recipe.clone(), &ids, &budget, progress));
+        let (mut summary, mut finding, mut follows) = (None, None, None);
         if let Some(Ok(shrunk)) = &shrunk {
             summary = shrunk.summary();
             let saved = SavedRun { summary: summary.clone(), ..shrunk.finding.clone() };
-            let follows = saved.expected.as_ref().and_then(|run| run.disputed_value.clone());
-            request = RunRequest { follows, ..saved.request() };
+            follows = saved.expected.as_ref().and_then(|run| run.disputed_value.clone());
+            recipe = saved.replay();
             if let Some(path) = file {
                 // The baseline is how often similar runs fail, which `replay` needs to verify a fix.
                 write_atomically(
@@ -68,8 +68,8 @@ impl FailureJob<'_> {
                 finding = Some(path);
             }
         }
-        let fault_free = FaultFreeRun::new(&request, limits, Some(&page))?;
-        let (mut outcome, trace) = repeat_with_trace(fault_free.logged_request(), limits)?;
+        let fault_free = FaultFreeRun::new(&recipe, limits, Some(&page))?;
+        let (mut outcome, trace) = repeat_with_trace(fault_free.logged_request().following(follows), limits)?;
         // The report explains the first failure.
         outcome
             .failures
@@ -119,21 +119,20 @@ pub fn save_failure(
     workers: Workers,
     time: TimeBudget,
 ) -> CommandResult<SavedFailure> {
-    let request =
-        RunRequest { overrides: overrides.clone(), ..RunRequest::new(&outcome.story, outcome.seed, None) };
+    let recipe = Recipe { overrides, ..Recipe::of_seed(&outcome.story, outcome.seed, None) };
     // A run cannot be repeated if its process died, which leaves no digest, or it ran out of CPU time or memory.
     let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
-    let story_kind = stories.file(&request.story).map_err(CommandError::Usage)?.profile();
+    let story_kind = stories.file(&recipe.story).map_err(CommandError::Usage)?.profile();
     if is_repeatable {
         // This run records the programs and files that it reads, so that the finding replays elsewhere.
-        let again = repeat(request.clone(), workers.limits())?;
+        let again = repeat(recipe.clone(), workers.limits())?;
         if again.verdict == outcome.verdict {
             outcome = again;
         }
     }
     let ids = ids_of(&outcome);
-    let path = free_path(folder.join(format!("{name}-{}.json", request.seed)), &ids);
-    let finding = SavedRun::new(outcome, overrides);
+    let path = free_path(folder.join(format!("{name}-{}.json", recipe.seed)), &ids);
+    let finding = SavedRun::new(&recipe, outcome);
     let text = if is_repeatable {
         finding.text_with_inputs_and_rate(stories, &path, Reproduction::default())?
     } else {
@@ -148,7 +147,7 @@ pub fn save_failure(
         (path.with_extension("html"), ShrinkBudget { time, ..default_budget(story_kind, workers) });
     let (finding, reference) =
         (Some(free_path(path.with_extension("min.json"), &ids)), shell_word(&path.to_string_lossy()));
-    let job = FailureJob { stories, request, focus: None, budget, finding, reference, page: page.clone() };
+    let job = FailureJob { stories, recipe, focus: None, budget, finding, reference, page: page.clone() };
     let HandledFailure { outcome, shrunk, finding, excerpt, page: written, .. } = job.handle(&mut |_| {})?;
     let (Some(shrunk_path), Some(Ok((size, minimal)))) = (finding, &shrunk) else {
         shrunk

@@ -20,12 +20,10 @@ pub(super) struct HistoryExport {
 
 impl HistoryExport {
     /// Has a run write its history into a new folder, if `--history` is given.
-    pub(super) fn ask(&self, request: RunRequest) -> CommandResult<(RunRequest, Option<TempDir>)> {
+    pub(super) fn ask(&self, mut request: RunRequest) -> CommandResult<(RunRequest, Option<TempDir>)> {
         let folder = self.history.as_ref().map(|_| tempfile::tempdir()).transpose()?;
-        Ok((
-            RunRequest { history: folder.as_ref().map(|folder| folder.path().join(FILE)), ..request },
-            folder,
-        ))
+        request.outputs.history = folder.as_ref().map(|folder| folder.path().join(FILE));
+        Ok((request, folder))
     }
 
     /// Copies the history from that folder.

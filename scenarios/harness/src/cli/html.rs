@@ -8,7 +8,7 @@ use tempfile::NamedTempFile;
 use super::output::{is_stdout, write_output};
 use super::single_run::repeat_with_trace;
 use crate::campaign::batch::read_decisions;
-use crate::campaign::{Limits, RunRequest};
+use crate::campaign::{Limits, Recipe, RunRequest};
 use crate::diagnosis::shrink::without_faults;
 use crate::outcome::{RunResult, Verdict};
 use crate::report;
@@ -19,33 +19,34 @@ use crate::support::{CommandError, CommandResult, link, print_line};
 /// The repetition of a failed run without its faults. To learn which faults to remove, first make the failed run with
 /// `logged_request`. Then call `trace`.
 pub(super) struct FaultFreeRun<'a> {
-    request: &'a RunRequest,
+    recipe: &'a Recipe,
     limits: Limits,
     /// The random decisions of the failed run. `None` if no HTML report is wanted; then the methods do nothing.
     decisions: Option<NamedTempFile>,
 }
 
 impl<'a> FaultFreeRun<'a> {
-    pub(super) fn new(request: &'a RunRequest, limits: Limits, html: Option<&Path>) -> CommandResult<Self> {
+    pub(super) fn new(recipe: &'a Recipe, limits: Limits, html: Option<&Path>) -> CommandResult<Self> {
         let decisions = if html.is_some() { Some(NamedTempFile::new()?) } else { None };
-        Ok(Self { request, limits, decisions })
+        Ok(Self { recipe, limits, decisions })
     }
 
-    /// Returns the request of the failed run, which then writes its decisions to the file.
+    /// Returns the request for the failed run, which then writes its decisions to the file.
     pub(super) fn logged_request(&self) -> RunRequest {
-        let decisions = self.decisions.as_ref().map(|file| file.path().to_owned());
-        RunRequest { decisions, ..self.request.clone() }
+        let mut request = self.recipe.clone().request();
+        request.outputs.decisions = self.decisions.as_ref().map(|file| file.path().to_owned());
+        request
     }
 
     /// Makes the run without faults, and returns its trace if it passes.
     pub(super) fn trace(&self) -> CommandResult<Option<String>> {
         let Some(file) = &self.decisions else { return Ok(None) };
-        let overrides = without_faults(&self.request.overrides, &read_decisions(file.path())?);
-        if overrides == self.request.overrides {
+        let overrides = without_faults(&self.recipe.overrides, &read_decisions(file.path())?);
+        if overrides == self.recipe.overrides {
             return Ok(None);
         }
-        let request = RunRequest { overrides, until_ns: None, ..self.request.clone() };
-        let (outcome, trace) = repeat_with_trace(request, self.limits)?;
+        let recipe = Recipe { overrides, until_ns: None, ..self.recipe.clone() };
+        let (outcome, trace) = repeat_with_trace(recipe, self.limits)?;
         Ok(if outcome.verdict == Verdict::Holds { trace } else { None })
     }
 

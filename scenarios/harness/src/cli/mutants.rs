@@ -18,7 +18,7 @@ use super::{args, select};
 use crate::campaign::mutants::{
     CATALOGUE, Mutant, MutantList, MutantReport, SavedResults, SurveyRun, markdown, survey, text, trials,
 };
-use crate::campaign::{RunRequest, Schedules, Shard, Workers, build};
+use crate::campaign::{Recipe, Schedules, Shard, Workers, build};
 use crate::run::Catalog;
 use crate::story::Story;
 use crate::support::cargo_build::{CargoBuild, is_example, profile_folder};
@@ -110,11 +110,11 @@ impl MutantsCommand {
         }
         let names: Vec<String> = stories.iter().map(|story| story.name().to_owned()).collect();
         let Self { seeds, from, schedule, runs, .. } = self;
-        let seeds_of = |story| (0..seeds).map(move |n| schedule.request(story, from.wrapping_add(n), None));
-        let requests: Vec<RunRequest> = stories.iter().copied().flat_map(seeds_of).collect();
-        let progress = Progress::new(Some(requests.len() as u64));
-        print_note(format!("finding the code that the stories reach, in {} runs", requests.len()));
-        let surveyed = survey(&mut self.workers.pool(), requests, &|| progress.step())?;
+        let seeds_of = |story| (0..seeds).map(move |n| schedule.recipe(story, from.wrapping_add(n), None));
+        let recipes: Vec<Recipe> = stories.iter().copied().flat_map(seeds_of).collect();
+        let progress = Progress::new(Some(recipes.len() as u64));
+        print_note(format!("finding the code that the stories reach, in {} runs", recipes.len()));
+        let surveyed = survey(&mut self.workers.pool(), recipes, &|| progress.step())?;
         drop(progress);
 
         let (mutants, untried) = self.chosen(catalogue.mutants, &surveyed)?;

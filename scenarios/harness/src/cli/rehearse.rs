@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::subject::RunArgs;
 use crate::campaign::batch::run_one;
-use crate::campaign::{Limits, RunRequest};
+use crate::campaign::{Limits, Recipe};
 use crate::outcome::{PinnedSettings, RunResult, Verdict};
 use crate::report;
 use crate::run::Catalog;
@@ -30,14 +30,13 @@ pub(crate) struct RehearseCommand {
 
 impl RehearseCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let with_faults = self.run.select(stories, Some(REHEARSAL_SEED))?.request;
-        let rehearsal = RunRequest {
-            shows_logs: self.logs,
+        let with_faults = self.run.select(stories, Some(REHEARSAL_SEED))?.recipe;
+        let rehearsal = Recipe {
             schedule: with_faults.schedule,
             rules: with_faults.rules.clone(),
-            ..RunRequest::new(&with_faults.story, with_faults.seed, with_faults.bug.as_deref())
+            ..Recipe::of_seed(&with_faults.story, with_faults.seed, with_faults.bug.as_deref())
         };
-        let outcome = run_one(rehearsal.into_rehearsal(), self.limits)?;
+        let outcome = run_one(rehearsal.into_rehearsal().request().with_logs(self.logs), self.limits)?;
         let examination = &outcome.examination.rehearsal;
         let story = shell_word(&with_faults.story);
         // A story that supports no rehearsal ignores the request for one, and leaves `has_begun` unset.
@@ -68,7 +67,7 @@ impl RehearseCommand {
         }
         let settings = PinnedSettings::arguments(&with_faults.rules.settings.pinned);
         let cpu_time = real_time(
-            self.measure_cpu_time(RunRequest { controls: Some(outcome.as_controls()), ..with_faults })?,
+            self.measure_cpu_time(Recipe { controls: Some(outcome.as_controls()), ..with_faults })?,
         );
         print_line(&format!("  one seed with faults takes {cpu_time} of CPU time"))?;
         print_line(&report::command_line("next", &format!("fuzz {story}{settings} --time 1m")))?;
@@ -76,9 +75,9 @@ impl RehearseCommand {
         Ok(Verdict::Holds.exit_code())
     }
 
-    fn measure_cpu_time(&self, request: RunRequest) -> CommandResult<Duration> {
+    fn measure_cpu_time(&self, recipe: Recipe) -> CommandResult<Duration> {
         let mut pool = self.limits.pool(1);
-        pool.run_all(vec![request])?;
+        pool.run(recipe)?;
         Ok(Duration::from_secs_f64(pool.cpu_seconds().get()))
     }
 }

@@ -15,7 +15,9 @@ use super::single_run::{
     OutcomeAndTrace, replace_trace, run_with_logs, run_with_plain_trace, run_with_trace,
 };
 use super::subject::{InputSource, RunArgs, SelectedRun};
-use crate::campaign::{FixRecord, Limits, RunRequest, SavedRun, Workers, has_same_simulator, unused_streams};
+use crate::campaign::{
+    FixRecord, Limits, Recipe, RunRequest, SavedRun, Workers, has_same_simulator, unused_streams,
+};
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report::titles;
 use crate::run::inputs::changes::files_read_from_host;
@@ -72,14 +74,13 @@ fn inputs_line(manifest: &inputs::Manifest) -> String {
 impl ReplayCommand {
     /// Repeats the run, verifies a fix if the finding's failure is gone, and then prints and writes the results.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let mut selected = self.run.subject(stories)?;
-        selected.request.traces_packets = self.pcap.is_some();
-        let SelectedRun { request, file, source } = &selected;
+        let selected = self.run.subject(stories)?;
+        let SelectedRun { recipe, file, source } = &selected;
         let limits = self.workers.limits();
         let trace_path =
             output_or(self.trace.clone(), selected.default_output("trace.jsonl"), FileKind::Trace)?;
         let shrink_summary = selected.shrink_summary();
-        let fault_free = FaultFreeRun::new(request, limits, self.html.as_deref())?;
+        let fault_free = FaultFreeRun::new(recipe, limits, self.html.as_deref())?;
         let (logged, history) = self.history.ask(fault_free.logged_request())?;
         let (outcome, trace) = self.make_run(logged, selected.finding(), stories)?;
         let (outcome, trace) = (&outcome, trace.as_deref());
@@ -107,7 +108,7 @@ impl ReplayCommand {
             }
             print_line(&verification.text())?;
         } else {
-            let excerpt = run_text::excerpt_of_run(request, limits, outcome, shrink_summary, trace)?;
+            let excerpt = run_text::excerpt_of_run(recipe, limits, outcome, shrink_summary, trace)?;
             print_line(&run_text::body(outcome, &excerpt.text, stories, self.verbosity))?;
             if selected
                 .finding()
@@ -138,7 +139,7 @@ impl ReplayCommand {
         }
 
         let Some(replayed) = replayed else { return Ok(outcome.verdict.exit_code()) };
-        let Some(verification) = verification else { return replayed.explain_difference(request, limits) };
+        let Some(verification) = verification else { return replayed.explain_difference(recipe, limits) };
         if outcome.verdict.is_failure()
             && let Some(difference) = replayed.difference(!replayed.uses_host_programs())
         {
@@ -180,18 +181,18 @@ impl ReplayCommand {
         finding: Option<&SavedRun>,
         stories: &Catalog,
     ) -> OutcomeAndTrace {
-        let story_kind = stories.profile(&request.story);
+        let story_kind = stories.profile(&request.recipe.story);
         let limits = self.workers.limits();
         let is_shrunk = finding.is_some_and(|finding| finding.summary.is_some());
         let prints_excerpt = is_shrunk || (story_kind == StoryKind::StoryFile && !self.json);
         if !(self.logs || self.html.is_some() || self.pcap.is_some() || prints_excerpt) {
-            return run_with_plain_trace(
-                RunRequest { omits_places: self.trace.is_none(), ..request },
-                limits,
-            );
+            request.outputs.omits_places = self.trace.is_none();
+            return run_with_plain_trace(request, limits);
         }
+        request.outputs.traces_packets = self.pcap.is_some();
         // Take the value that the report follows from the finding, which saves a second traced run.
-        request.follows = finding.and_then(|finding| finding.expected.as_ref()?.disputed_value.clone());
+        request.outputs.follows =
+            finding.and_then(|finding| finding.expected.as_ref()?.disputed_value.clone());
         if self.logs {
             return run_with_logs(request, story_kind, self.verbosity.verbose, limits, None);
         }
@@ -244,7 +245,7 @@ impl ReplayedFinding<'_> {
     }
 
     /// Prints how and why the replay differs from the finding, if it does. Returns the exit code.
-    fn explain_difference(&self, request: &RunRequest, limits: Limits) -> CommandResult {
+    fn explain_difference(&self, recipe: &Recipe, limits: Limits) -> CommandResult {
         let Self { path, finding, source, outcome } = *self;
         let Some(mut difference) = self.difference(!source.has_other_inputs) else {
             return Ok(outcome.verdict.exit_code());
@@ -261,7 +262,7 @@ impl ReplayedFinding<'_> {
                 "{}: its run was made under the schedule `{removed}`, which this version does not have;\n    under `{}` the seed means \
                  another run",
                 path.display(),
-                finding.schedule
+                finding.recipe.schedule
             ));
             let verdict = if outcome.verdict.is_failure() { outcome.verdict } else { Verdict::Undecided };
             return Ok(verdict.exit_code());
@@ -292,9 +293,9 @@ impl ReplayedFinding<'_> {
         let has_changed = source.has_other_inputs || !self.finding.is_of_this_build();
         if outcome.profile.is_loaded_from_file()
             && !has_changed
-            && repeats(Workers::with(limits), request, outcome)?
+            && repeats(Workers::with(limits), recipe, outcome)?
         {
-            let likely = self.undetected_change(&request.story);
+            let likely = self.undetected_change(&recipe.story);
             print_note(format!("here the run repeats; the likely source of the difference is\n    {likely}"));
         }
         // A fix, or a failure of changed programs, explains the difference. Anything else is an internal error.
@@ -318,7 +319,7 @@ impl ReplayedFinding<'_> {
     fn removed_schedule(&self) -> Option<String> {
         let file: serde_json::Value = from_bytes(&std::fs::read(self.path).ok()?).ok()?;
         let name = file["schedule"].as_str()?;
-        (name != self.finding.schedule.to_string()).then(|| name.to_owned())
+        (name != self.finding.recipe.schedule.to_string()).then(|| name.to_owned())
     }
 
     /// Describes what differs between the saved outcome and the new one, if anything does, and the likely reason.
@@ -332,7 +333,7 @@ impl ReplayedFinding<'_> {
             ("verdict", expected.verdict.to_string(), outcome.verdict.to_string())
         } else if !finding.is_repeated_by(outcome) {
             ("failure", titles(expected), titles(outcome))
-        } else if finding.overrides.is_empty() && !finding.ends_like(outcome) {
+        } else if finding.recipe.overrides.is_empty() && !finding.ends_like(outcome) {
             // A run with overrides only has to fail in the same way, so that its file survives changes of the code.
             let shown = |outcome: &RunResult| {
                 let digest = outcome.digest.map_or_else(|| "none".into(), |digest| format!("{digest:#018x}"));

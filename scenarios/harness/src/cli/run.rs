@@ -46,11 +46,11 @@ impl RunCommand {
     /// Makes the run, prints its result, writes the requested files, and then suggests further commands.
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let selected = self.run.select(stories, Some(Seed::fresh().0))?;
-        let request = &selected.request;
-        let story_kind = stories.profile(&request.story);
+        let recipe = &selected.recipe;
+        let story_kind = stories.profile(&recipe.story);
         let shrink_summary = selected.shrink_summary();
         let is_shrunk = shrink_summary.is_some();
-        let fault_free = FaultFreeRun::new(request, self.limits, self.html.as_deref())?;
+        let fault_free = FaultFreeRun::new(recipe, self.limits, self.html.as_deref())?;
         let (logged, history) = self.history.ask(fault_free.logged_request())?;
         let (outcome, trace) = self.make_run(logged, story_kind, is_shrunk)?;
         let trace = trace.as_deref();
@@ -61,7 +61,7 @@ impl RunCommand {
         if self.json {
             print_json(&outcome)?;
         } else {
-            let excerpt = run_text::excerpt_of_run(request, self.limits, &outcome, shrink_summary, trace)?;
+            let excerpt = run_text::excerpt_of_run(recipe, self.limits, &outcome, shrink_summary, trace)?;
             print_line(&run_text::body(&outcome, &excerpt.text, stories, self.verbosity))?;
             if outcome.violation().is_some() {
                 suggestions.push(report::command_line("replay", &format!("replay {run_arguments}")));
@@ -95,7 +95,7 @@ impl RunCommand {
         if self.logs {
             // Executables can print their logs without a trace.
             if story_kind.is_loaded_from_file() && trace_path.is_none() && self.html.is_none() {
-                return Ok((run_one(RunRequest { shows_logs: true, ..request }, self.limits)?, None));
+                return Ok((run_one(request.with_logs(true), self.limits)?, None));
             }
             return run_with_logs(request, story_kind, self.verbosity.verbose, self.limits, trace_path);
         }

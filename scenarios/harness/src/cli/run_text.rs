@@ -3,7 +3,7 @@
 use clap::Args;
 
 use super::single_run::repeat_with_trace;
-use crate::campaign::{Limits, RunRequest};
+use crate::campaign::{Limits, Recipe};
 use crate::outcome::FailureSignature::{Assertion, Signal};
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report;
@@ -48,7 +48,7 @@ pub(super) fn excerpt_of_trace(
 /// Returns the excerpt that `run` and `replay` print. Without a trace, it repeats the run to get one, but only for a
 /// violated history, an assertion or a crash, whose witnesses say little about the cause.
 pub(super) fn excerpt_of_run(
-    request: &RunRequest,
+    recipe: &Recipe,
     limits: Limits,
     outcome: &RunResult,
     shrink_summary: Option<&str>,
@@ -72,7 +72,7 @@ pub(super) fn excerpt_of_run(
     if !(violates_history || has_crashed) || outcome.is_cut_short() {
         return Ok(TraceExcerpt::default());
     }
-    let request = RunRequest { follows: outcome.disputed_value.clone(), ..request.clone() };
+    let request = recipe.clone().request().following(outcome.disputed_value.clone());
     let (again, trace) = repeat_with_trace(request, limits)?;
     excerpt_of_trace(outcome, None, if again.digest == outcome.digest { trace.as_deref() } else { None })
 }

@@ -29,7 +29,7 @@ pub fn search(story: &Story, bug: Option<&str>, seeds: std::ops::Range<u64>) -> 
     let progress = Progress::new(Some(seeds.end - seeds.start));
     let failure = RefCell::<Option<RunResult>>::default();
     let (mut runs, mut events) = (0, 0);
-    let mut requests = seeds.map(|seed| Schedules::default().request(story, seed, bug));
+    let mut requests = seeds.map(|seed| Schedules::default().recipe(story, seed, bug).request());
     let mut next = || if failure.borrow().is_none() { requests.next() } else { None };
     let mut done = |_: &RunRequest, outcome: RunResult| {
         progress.step();

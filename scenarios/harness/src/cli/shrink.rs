@@ -12,7 +12,7 @@ use super::progress::Progress;
 use super::run_text::{Verbosity, excerpt_of_trace};
 use super::single_run::{repeat, repeat_with_trace};
 use super::subject::{RunArgs, SelectedRun};
-use crate::campaign::{OnExt4, RunRequest, SavedRun, TimeBudget, Workers, free_path, ids_of};
+use crate::campaign::{OnExt4, SavedRun, TimeBudget, Workers, free_path, ids_of};
 use crate::diagnosis::shrink::{
     ExhaustedBudget, Minimality, OtherFailure, ShrinkBudget, ShrinkResult, shrink_and_save,
 };
@@ -178,7 +178,7 @@ impl ShrinkCommand {
         let subject = self.run.subject(stories)?;
         let path = self.output_path(&subject)?;
         let mut budget = default_budget(subject.profile(stories), self.workers);
-        if self.sequence && stories.profile(&subject.request.story) != StoryKind::StoryFile {
+        if self.sequence && stories.profile(&subject.recipe.story) != StoryKind::StoryFile {
             return Err(CommandError::usage("--sequence: only a story file can have a `sequence`"));
         }
         if let Some(max_runs) = self.budget {
@@ -238,7 +238,7 @@ impl ShrinkCommand {
         if self.output.is_none() && SavedRun::load(&default).is_ok() {
             let mut ids = self.ids_to_keep(subject)?;
             if ids.is_empty() {
-                ids = ids_of(&repeat(subject.request.clone(), self.workers.limits())?);
+                ids = ids_of(&repeat(subject.recipe.clone(), self.workers.limits())?);
             }
             default = free_path(default, &ids);
         }
@@ -249,7 +249,7 @@ impl ShrinkCommand {
     /// the run lacks them, to avoid shrinking a different bug.
     fn ids_to_keep(&self, subject: &SelectedRun) -> CommandResult<Vec<String>> {
         let id_of = |failure: &Failure| failure.id();
-        let rerun = || repeat(subject.request.clone(), self.workers.limits());
+        let rerun = || repeat(subject.recipe.clone(), self.workers.limits());
         if let Some(wanted) = &self.failure {
             let failures = rerun()?.failures;
             let is_wanted = |failure: &&Failure| failure.ids().any(|id| id == *wanted);
@@ -295,9 +295,9 @@ impl ShrinkCommand {
             let text = smallest.insert(finding.text_with_inputs(stories, path)?);
             if is_stream(path) { Ok(()) } else { write(path, text) }
         };
-        let request = subject.request;
+        let recipe = subject.recipe;
         let shrunk =
-            shrink_and_save(request, &ids, budget, &mut |size| progress.message(size.progress()), &mut save);
+            shrink_and_save(recipe, &ids, budget, &mut |size| progress.message(size.progress()), &mut save);
         drop(progress);
         if shrunk.is_err()
             && interrupt::signal().is_some()
@@ -333,14 +333,13 @@ impl ShrinkCommand {
     /// Prints the shrunk failure above `lines`, and writes its HTML report.
     fn show(&self, finding: &SavedRun, lines: &str, stories: &Catalog, path: &Path) -> CommandResult<()> {
         let outcome = finding.expected.as_ref().expect("a new finding has an outcome");
-        let request = finding.request();
+        let recipe = finding.replay();
         let limits = self.workers.limits();
         let summary = finding.summary.as_deref();
         let run_arguments = self.run_arguments(path);
-        let fault_free = FaultFreeRun::new(&request, limits, self.html.as_deref())?;
+        let fault_free = FaultFreeRun::new(&recipe, limits, self.html.as_deref())?;
         let follows = outcome.disputed_value.clone();
-        let (traced, trace) =
-            repeat_with_trace(RunRequest { follows, ..fault_free.logged_request() }, limits)?;
+        let (traced, trace) = repeat_with_trace(fault_free.logged_request().following(follows), limits)?;
         let trace = trace.as_deref();
         if !self.json {
             let verdict = report::verdict(outcome, self.verbosity.verbose);

@@ -16,8 +16,8 @@ use crate::support::{CommandError, CommandResult};
 
 pub(super) type OutcomeAndTrace = CommandResult<(RunResult, Option<String>)>;
 
-pub(super) fn repeat(request: RunRequest, limits: Limits) -> CommandResult<RunResult> {
-    Ok(limits.pool(1).run_all(vec![request])?.remove(0))
+pub(super) fn repeat(request: impl Into<RunRequest>, limits: Limits) -> CommandResult<RunResult> {
+    limits.pool(1).run(request)
 }
 
 /// Runs a request, and returns its outcome and its trace for a report. The trace is also written to `copy`.
@@ -25,8 +25,8 @@ pub fn run_with_trace(request: RunRequest, limits: Limits, copy: Option<&Path>) 
     trace_for_report(request, limits, copy, run_one)
 }
 
-pub(super) fn repeat_with_trace(request: RunRequest, limits: Limits) -> OutcomeAndTrace {
-    trace_for_report(request, limits, None, repeat)
+pub(super) fn repeat_with_trace(request: impl Into<RunRequest>, limits: Limits) -> OutcomeAndTrace {
+    trace_for_report(request.into(), limits, None, repeat)
 }
 
 /// Like `run_with_trace`, but shows on stderr what the nodes print and do, for `--logs`.
@@ -39,7 +39,7 @@ pub(super) fn run_with_logs(
 ) -> OutcomeAndTrace {
     // Executables print their logs while they run. Those of a Rust story are taken from its trace.
     if story_kind.is_loaded_from_file() {
-        return run_with_trace(RunRequest { shows_logs: true, ..request }, limits, copy);
+        return run_with_trace(request.with_logs(true), limits, copy);
     }
     let (outcome, Some(trace)) = trace_for_report(request.clone(), limits, copy, repeat)? else {
         // The process died, so run it again and let it print its output directly.
@@ -57,7 +57,7 @@ pub(super) fn run_with_logs(
 pub(super) fn run_with_plain_trace(request: RunRequest, limits: Limits) -> OutcomeAndTrace {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("trace.jsonl");
-    let outcome = run_one(RunRequest { trace: Some(file.clone()), ..request }, limits)?;
+    let outcome = run_one(request.traced_to(file.clone()), limits)?;
     Ok((outcome, if_written(&file, fs::read_to_string(&file))?))
 }
 
@@ -85,18 +85,14 @@ fn trace_for_report(
 ) -> OutcomeAndTrace {
     let folder = tempfile::tempdir()?;
     let mut file = folder.path().join("trace.jsonl");
-    let request = RunRequest { trace: Some(file.clone()), ..request };
+    let request = request.traced_to(file.clone());
     let outcome = run(request.clone(), limits)?;
-    let has_untraced_value = outcome.disputed_value.is_some() && outcome.disputed_value != request.follows;
+    let has_untraced_value =
+        outcome.disputed_value.is_some() && outcome.disputed_value != request.outputs.follows;
     if has_untraced_value && !outcome.is_cut_short() {
         let second_file = folder.path().join("searched.jsonl");
-        let second = RunRequest {
-            trace: Some(second_file.clone()),
-            follows: outcome.disputed_value.clone(),
-            shows_logs: false,
-            ..request.without_files()
-        };
-        if repeat(second, limits)?.digest == outcome.digest {
+        let second = request.without_files().with_logs(false).following(outcome.disputed_value.clone());
+        if repeat(second.traced_to(second_file.clone()), limits)?.digest == outcome.digest {
             file = second_file;
         }
     }

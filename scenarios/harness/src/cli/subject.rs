@@ -13,7 +13,7 @@ use stormglass_sim::World;
 use super::run_name::{RunName, RunNameParts};
 use super::single_run::repeat;
 use super::{args, guess, select};
-use crate::campaign::{Attachments, Limits, RunRequest, SavedRun, Schedules, manifest_of, story_near};
+use crate::campaign::{Attachments, Limits, Recipe, SavedRun, Schedules, manifest_of, story_near};
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, StoryKind, ViolationKind};
 use crate::run::Catalog;
@@ -55,7 +55,7 @@ pub enum InputArgs {
 
 #[doc(hidden)]
 pub struct SelectedRun {
-    pub request: RunRequest,
+    pub recipe: Recipe,
     /// The file that describes the run, and its content, unless the run is named as `STORY:SEED[:BUG]`.
     pub file: Option<(PathBuf, SavedRun)>,
     pub(super) source: InputSource,
@@ -81,9 +81,10 @@ pub fn is_bundle(path: &Path) -> bool {
 /// Describes the finding in a file by its run and the version that wrote it.
 pub fn describe_finding(path: &Path) -> CommandResult<String> {
     let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
-    let lineage = finding.request().lineage();
-    let name =
-        finding.expected.map_or(finding.story, |run| crate::report::run_name(&RunResult { lineage, ..run }));
+    let lineage = finding.replay().lineage();
+    let name = finding
+        .expected
+        .map_or(finding.recipe.story, |run| crate::report::run_name(&RunResult { lineage, ..run }));
     Ok(format!("{name}, by Stormglass {}", finding.stormglass))
 }
 
@@ -102,25 +103,25 @@ impl RunArgs {
                 let story =
                     select::story(stories, &story).map_err(|error| self.explain_unknown_story(error))?;
                 let seed = seed.or(default_seed).ok_or_else(|| self.name.missing_seed_error())?;
-                let request = RunRequest::new(story.name(), seed, bug.as_deref());
-                SelectedRun { request, file: None, source: InputSource::default() }
+                let recipe = Recipe::of_seed(story.name(), seed, bug.as_deref());
+                SelectedRun { recipe, file: None, source: InputSource::default() }
             }
         };
         if self.inputs == Some(InputArgs::Recorded) && subject.source.recording.is_none() {
             return Err(CommandError::usage(format!("--inputs recorded: {what} has no recorded inputs")));
         }
-        let story = select::story(stories, &subject.request.story)?;
+        let story = select::story(stories, &subject.recipe.story)?;
         // This only checks that the bug can be planted in the story.
-        select::with_bug(stories, vec![story], subject.request.bug.as_deref())?;
-        subject.request.story = story.name().into();
+        select::with_bug(stories, vec![story], subject.recipe.bug.as_deref())?;
+        subject.recipe.story = story.name().into();
         if let Some(warning) = stories.replay_warning(story.name()) {
             print_note(warning);
         }
         let Some(finding) = subject.finding() else {
-            let request = &mut subject.request;
-            *request = self.schedule.unwrap_or_default().request(story, request.seed, request.bug.as_deref());
-            request.rules.strategy = self.strategy.unwrap_or_default();
-            request.rules.settings.pinned = self.pins.values();
+            let recipe = &mut subject.recipe;
+            *recipe = self.schedule.unwrap_or_default().recipe(story, recipe.seed, recipe.bug.as_deref());
+            recipe.rules.strategy = self.strategy.unwrap_or_default();
+            recipe.rules.settings.pinned = self.pins.values();
             return Ok(subject);
         };
         // A finding determines its run, so refuse the options that would change it.
@@ -129,7 +130,7 @@ impl RunArgs {
         } else if self.strategy.is_some() {
             format!("{what} names its own faults; leave out --strategy")
         } else if let Some(given) = self.schedule {
-            let saved = finding.schedule;
+            let saved = finding.recipe.schedule;
             format!("--schedule {given}: {what} describes a run under {saved}; leave out --schedule")
         } else {
             return Ok(subject);
@@ -198,7 +199,7 @@ impl RunArgs {
         let changes = manifest.as_ref().map(InputChanges::since).unwrap_or_default();
         let mut source = InputSource { changes, ..InputSource::default() };
         // A story file is also looked up in the folders above the finding.
-        let host_story = story_near(given, &finding.story);
+        let host_story = story_near(given, &finding.recipe.story);
         let Attachments { programs: saved_hashes, inputs: manifest_hash, .. } = Attachments::read(&path);
         if !self.allow_host_commands {
             // A story that came with the finding must not run commands on the host.
@@ -255,9 +256,9 @@ impl RunArgs {
                     "using the current inputs: the folder {FOLDER} next to {what} lacks the recorded ones"
                 ));
             }
-            finding.story = host_story;
+            finding.recipe.story = host_story;
         }
-        Ok(SelectedRun { request: finding.request(), file: Some((given.to_owned(), finding)), source })
+        Ok(SelectedRun { recipe: finding.replay(), file: Some((given.to_owned(), finding)), source })
     }
 
     /// Reads a finding's manifest. It must be intact and for this CPU, unless the current inputs are wanted.
@@ -292,31 +293,29 @@ impl SelectedRun {
     pub(super) fn default_output(&self, extension: &str) -> PathBuf {
         match &self.file {
             Some((path, _)) => path.with_extension(extension),
-            None => Path::new("findings").join(format!("{}.{extension}", self.request.name())),
+            None => Path::new("findings").join(format!("{}.{extension}", self.recipe.name())),
         }
     }
 
     /// Returns the file name under which this run would be saved as a finding.
     pub fn file_name(&self) -> String {
-        self.request.name() + ".json"
+        self.recipe.name() + ".json"
     }
 
     /// Returns the kind of the run's story. Whether a Rust story starts executables is only known after running it, so
     /// that part is taken from the finding, if there is one.
     pub fn profile(&self, stories: &Catalog) -> StoryKind {
         let stored = self.finding().map(SavedRun::profile);
-        stories.profile(&self.request.story).of_run(stored == Some(StoryKind::Executables))
+        stories.profile(&self.recipe.story).of_run(stored == Some(StoryKind::Executables))
     }
 
     /// Repeats the run, and returns it as a finding of this build. Fails unless it ends as its file says.
     pub fn confirmed(&self, limits: Limits) -> CommandResult<SavedRun> {
-        let outcome = repeat(self.request.clone(), limits)?;
-        let new = SavedRun::new(outcome.clone(), self.request.overrides.clone());
+        let outcome = repeat(self.recipe.clone(), limits)?;
+
         match &self.file {
-            None => Ok(new),
-            Some((_, old)) if old.is_repeated_by(&outcome) => {
-                Ok(SavedRun { until_ns: old.until_ns, summary: old.summary.clone(), ..new })
-            }
+            None => Ok(SavedRun::new(&self.recipe, outcome)),
+            Some((_, old)) if old.is_repeated_by(&outcome) => Ok(old.renewed(outcome)),
             Some((path, _)) => Err(CommandError::usage(format!(
                 "{}: the run does not end as the file says; `replay` shows how it differs",
                 path.display()
@@ -332,16 +331,25 @@ impl SelectedRun {
         time: Duration,
         visitor: impl AsyncFnOnce(World) + Clone + Send + Sync + 'static,
     ) -> CommandResult<RunResult> {
-        let request = RunRequest { memory: Some(limits.memory), ..self.request };
-        let story = stories.story_of(&request).map_err(CommandError::Usage)?;
-        if story.has_trials() {
+        let run = limits.observed_run(stories, self.recipe)?;
+        if run.story.has_trials() {
             return Err(CommandError::usage("this story runs on threads of the test; `debug` looks into it"));
         }
-        let timeout = limits.timeout.or(story.timeout).or(Some(limits.timeout()));
-        let run = ObservedRun { story, request: RunRequest { timeout, ..request } };
+
         Ok(run
             .visit(&|request| stories.story_of(request).ok(), &|sim| sim.visit_at(time, visitor.clone()))
             .result)
+    }
+}
+
+impl Limits {
+    /// Prepares a run in this process, with the limits that a worker would give it.
+    pub(super) fn observed_run(self, stories: &Catalog, recipe: Recipe) -> CommandResult<ObservedRun> {
+        let mut request = recipe.request();
+        request.limits.memory = Some(self.memory);
+        let story = stories.story_of(&request).map_err(CommandError::Usage)?;
+        request.limits.timeout = self.timeout.or(story.timeout).or(Some(self.timeout()));
+        Ok(ObservedRun { story, request })
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::programs::{ExecCampaign, millis};
 use super::progress::Progress;
-use crate::campaign::{RunRequest, Workers};
+use crate::campaign::{Recipe, RunRequest, Workers};
 use crate::outcome::{EXEC, RunOrigin, RunResult, StoryKind};
 use crate::report;
 use crate::story::Story;
@@ -27,11 +27,11 @@ impl ExecCampaign {
             .then(|| report::verdict(&named, false))
     }
 
-    /// Runs the trials in their order, as variations of `request`, as far as the budgets allow. Each worker takes whole
+    /// Runs the trials in their order, as variations of `recipe`, as far as the budgets allow. Each worker takes whole
     /// sites, whose trials continue from the same snapshot. `done` also gets the position of each trial in that order.
     pub fn sweep(
         &mut self,
-        request: &RunRequest,
+        recipe: &Recipe,
         sites: &[SiteTrials],
         workers: Workers,
         done: TrialDone<'_>,
@@ -61,12 +61,8 @@ impl ExecCampaign {
             }
             let own = reserved.entry(worker).or_insert(own);
             let tag = own.pop_front().filter(|_| budget.is_none_or(|budget| timer.read().cpu < budget))?;
-            Some(RunRequest {
-                overrides: trials[tag].1.overrides(),
-                may_branch: true,
-                tag,
-                ..request.clone()
-            })
+            let trial = Recipe { overrides: trials[tag].1.overrides(), ..recipe.clone() };
+            Some(trial.request().branching(true).tagged(tag))
         };
         let (progress, mut pool) =
             (Progress::of_campaign(Some(most as u64), self.reports.verbose), workers.pool());

@@ -6,7 +6,7 @@ use stormglass_sim::net::UdpSocket;
 use stormglass_sim::time::timeout;
 use stormglass_sim::{Schedule, fs};
 
-use crate::campaign::{RunRequest, SavedRun};
+use crate::campaign::{Recipe, SavedRun};
 use crate::cluster::{KvOp, Workload};
 use crate::outcome::RunResult;
 use crate::run;
@@ -36,9 +36,9 @@ async fn forgetful(stage: Stage) {
     cluster.run(Workload::kv(), async |_, _: KvOp| Ok(None)).await;
 }
 
-fn run(request: &RunRequest) -> RunResult {
+fn run(recipe: &Recipe) -> RunResult {
     let story = Story::new("test/forgetful", "it keeps its data", forgetful);
-    run::once(&story, request, None)
+    run::once(&story, &recipe.clone().request(), None)
 }
 
 fn scripts_replay(seeds: u64) {
@@ -46,14 +46,14 @@ fn scripts_replay(seeds: u64) {
         let mut faults = 0;
         for seed in 0..seeds {
             let schedule: Schedule = ["random", "pos"][seed as usize % 2].parse().unwrap();
-            let mut request = RunRequest::new("test/forgetful", seed, None).under(schedule);
-            request.rules.strategy = strategy.parse().unwrap();
-            let first = run(&request);
-            let text = serde_json::to_string(&SavedRun::new(first.clone(), request.overrides)).unwrap();
-            let mut request = serde_json::from_str::<SavedRun>(&text).unwrap().request();
-            request.rules.strategy = "events=900,final-restart=0".parse().unwrap();
-            request.overrides.calm("weather/strategy");
-            let again = run(&request);
+            let mut recipe = Recipe::of_seed("test/forgetful", seed, None).under(schedule);
+            recipe.rules.strategy = strategy.parse().unwrap();
+            let first = run(&recipe);
+            let text = serde_json::to_string(&SavedRun::new(&recipe, first.clone())).unwrap();
+            let mut recipe = serde_json::from_str::<SavedRun>(&text).unwrap().replay();
+            recipe.rules.strategy = "events=900,final-restart=0".parse().unwrap();
+            recipe.overrides.calm("weather/strategy");
+            let again = run(&recipe);
             assert_eq!(again.steps, first.steps, "{strategy}, seed {seed}");
             assert_eq!(again.digest, first.digest, "{strategy}, seed {seed}");
             assert_eq!(again.scripts, first.scripts, "{strategy}, seed {seed}");

@@ -83,7 +83,7 @@ pub(crate) enum Treatment {
 
 /// When the operator restarts a server that has had a disk error and still runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LiveRestarts {
+pub(crate) enum LiveRestarts {
     /// The server has to recover by itself.
     #[default]
     Never,

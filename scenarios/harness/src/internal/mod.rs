@@ -35,7 +35,7 @@ pub use crate::report::{
     command as command_line, details as failure_details, failure as failure_text,
     headline as failure_headline, remark_lines, title as failure_title, titles as failure_titles,
 };
-pub use crate::run::{Catalog, RunRequest, StoryLoader};
+pub use crate::run::{Catalog, Recipe, RunRequest, StoryLoader};
 pub use crate::run::{DebugRequest, ObservedRun};
 pub use crate::story::context::evidence::for_reports::show_stack;
 pub use crate::story::history::violation;

@@ -33,7 +33,8 @@ pub struct RunResult {
     pub profile: StoryKind,
     /// The verdict, for which known failures count too.
     pub verdict: Verdict,
-    /// The distinct failures. Known ones come last, and otherwise the most severe comes first.
+    /// The distinct failures. Known ones come last, and otherwise the most severe comes first, unless
+    /// the recipe has a focus.
     pub failures: Vec<Failure>,
     /// The missing evidence that no failure explains.
     pub gaps: Vec<MissingEvidence>,
@@ -244,6 +245,15 @@ impl RunResult {
         self.failures
             .iter()
             .filter(move |failure| earlier.recurs_as(failure, tolerance) && !is_other_bug(failure))
+    }
+
+    /// Moves the failures with these ids to the front, in this order. Reports explain the first failure.
+    pub fn put_first(&mut self, ids: &[String]) {
+        for id in ids.iter().rev() {
+            if let Some(index) = self.failures.iter().position(|failure| failure.id() == *id) {
+                self.failures[..=index].rotate_right(1);
+            }
+        }
     }
 
     /// Returns the result with only one of its failures, for a report about that failure.

@@ -11,9 +11,9 @@ const MAX_SHOWN_LINES: usize = 120;
 /// Returns whether a run captures backtraces. Capturing one takes longer than most runs, so a test does it
 /// only when it repeats a failure with a trace.
 pub(super) fn is_captured(story: &Story, request: &RunRequest) -> bool {
-    request.captures_stacks
-        || request.resets_one_static()
-        || story.rules.is_test && request.trace.is_some() && is_requested()
+    request.attempt.captures_stacks
+        || request.attempt.resets_one_static()
+        || story.rules.is_test && request.outputs.trace.is_some() && is_requested()
 }
 
 fn is_requested() -> bool {

@@ -117,16 +117,18 @@ impl Catalog {
 
     /// Returns the story that a worker runs for a request.
     pub(crate) fn story_of(&self, request: &RunRequest) -> Result<Story, String> {
-        let compiled = self.stories.iter().find(|story| story.name() == request.story);
+        let compiled = self.stories.iter().find(|story| story.name() == request.recipe.story);
         // Reads from the host are noted only for the stories of front ends, which have no linked processes.
         let is_of_maelstrom = compiled.is_some_and(|story| story.profile() == StoryKind::Maelstrom);
-        if names_story_file(&request.story) || request.command.is_some() || is_of_maelstrom {
-            inputs::read_for(&request.story);
+        if names_story_file(&request.recipe.story) || request.recipe.command.is_some() || is_of_maelstrom {
+            inputs::read_for(&request.recipe.story);
         } else {
             stormglass_sim::inputs::read_for(None);
         }
         self.front_end.and_then(|front_end| front_end.story_of(request)).unwrap_or_else(|| {
-            compiled.cloned().ok_or_else(|| format!("no story is called `{}` in this process", request.story))
+            compiled
+                .cloned()
+                .ok_or_else(|| format!("no story is called `{}` in this process", request.recipe.story))
         })
     }
 }

@@ -32,7 +32,7 @@ impl Deadlocks {
         let resting: Vec<_> =
             unfinished.into_iter().filter_map(|(node, name)| Some((name, sim.rest_of(node)?))).collect();
         let has_any = has_stopped || !resting.is_empty();
-        if !has_any || !request.locates_futures {
+        if !has_any || !request.attempt.locates_futures {
             return Self { lacks_places: has_any, ..Self::default() };
         }
         let all = sim.waits(true);

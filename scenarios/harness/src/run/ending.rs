@@ -63,7 +63,7 @@ impl EndedRun<'_> {
 
         // Decide the verdict.
         let (mut failures, mut collected) =
-            self.check(request.history.is_some() && story_kind.has_code_in_worker());
+            self.check(request.outputs.history.is_some() && story_kind.has_code_in_worker());
         deadlocks.add_to(&mut failures);
         stuck_node.inspect(|node| node.take_blame_for_limit(&mut failures));
         collected.facts.ended_at = self.world.now;
@@ -79,7 +79,7 @@ impl EndedRun<'_> {
             evidence: std::mem::take(&mut collected.facts),
             activity,
             failures,
-            rules: request.rules.clone(),
+            rules: request.recipe.rules.clone(),
             inconclusive: collected.inconclusive.take(),
         });
 
@@ -124,7 +124,9 @@ impl EndedRun<'_> {
         let deadlocks = Deadlocks::of(sim, &self.world, context, request);
         let is_stalled =
             context.evidence.ended_by() == Some(Verdict::Liveness) || deadlocks.has_stuck_process();
-        let has_places = request.locates_futures || request.captures_stacks || request.trace.is_some();
+        let has_places = request.attempt.locates_futures
+            || request.attempt.captures_stacks
+            || request.outputs.trace.is_some();
         waits::add(sim, &mut self.world, is_stalled, has_places);
         deadlocks
     }
@@ -150,10 +152,10 @@ impl EndedRun<'_> {
 
     fn extent(&self) -> RunExtent {
         // An exhaustive search stops a run whose order of events it has already seen.
-        let is_search = self.request.schedule == Schedule::Asynchronous;
+        let is_search = self.request.recipe.schedule == Schedule::Asynchronous;
         match self.world.value {
             Some(()) if self.context.evidence.ended_by().is_none() => RunExtent::Complete,
-            None if is_search || self.request.until_ns.is_some() => RunExtent::CutOff,
+            None if is_search || self.request.recipe.until_ns.is_some() => RunExtent::CutOff,
             _ => RunExtent::Aborted,
         }
     }
@@ -172,7 +174,7 @@ impl EndedRun<'_> {
         }
         let drawn = context.conditions.all();
         let conditions = drawn.iter().map(|it| (it.dimension().name().into(), it.name().into())).collect();
-        for name in request.rules.settings.pinned.keys() {
+        for name in request.recipe.rules.settings.pinned.keys() {
             let is_condition = drawn.iter().any(|condition| condition.dimension().setting() == *name);
             if !is_condition && !context.settings().contains_key(name) {
                 tested.notes.insert(Remark::SettingUnused { name }.to_string(), 1);
@@ -197,11 +199,11 @@ impl EndedRun<'_> {
         RunResult {
             story: story.name().into(),
             seed,
-            lineage: request.lineage(),
-            bug: request.bug.clone(),
+            lineage: request.recipe.lineage(),
+            bug: request.recipe.bug.clone(),
             schedule,
             has_explicit_schedule: schedule != story.schedule_of(seed),
-            rules: request.rules.clone(),
+            rules: request.recipe.rules.clone(),
             profile: story.profile(),
             verdict,
             failures,
@@ -210,7 +212,7 @@ impl EndedRun<'_> {
             disputed_value: None,
             inconclusive,
             // The world notices the cut-off only at its next event, which is later.
-            at_ns: nanos(world.now).min(request.until_ns.unwrap_or(u64::MAX)),
+            at_ns: nanos(world.now).min(request.recipe.until_ns.unwrap_or(u64::MAX)),
             digest: Some(world.digest),
             events: world.events,
             costs: PhaseCosts::default(),

@@ -14,6 +14,7 @@ pub(crate) mod mode;
 mod observed;
 mod outputs;
 mod portfolio;
+mod recipe;
 mod request;
 pub(crate) mod source_coverage;
 pub(crate) mod start;
@@ -35,6 +36,7 @@ pub use self::catalog::{Catalog, StoryLoader};
 use self::ending::EndedRun;
 use self::mode::{Mode, Need, RunAttempt};
 pub use self::observed::{DebugRequest, ObservedRun};
+pub use self::recipe::Recipe;
 pub use self::request::RunRequest;
 use crate::outcome::{RunResult, StoryKind, Suspicions, Verdict};
 use crate::story::Story;
@@ -60,9 +62,9 @@ struct CompletedRun {
 /// Makes an attempt in this process, and writes its files. It gets a new thread, so that thread-local variables of the
 /// code under test do not survive into the next seed.
 pub(crate) fn attempt(story: &Story, request: &RunRequest, mode: Mode) -> RunAttempt {
-    match request.reached {
+    match request.outputs.reached {
         Some(_) => mutant::record(),
-        None => mutant::select(request.mutant),
+        None => mutant::select(request.recipe.mutant),
     }
     let ran = outputs::write(request, |witness| {
         let run = || {
@@ -72,7 +74,7 @@ pub(crate) fn attempt(story: &Story, request: &RunRequest, mode: Mode) -> RunAtt
         };
         // `without_capture` uses up one of std's thread ids, from which programs derive random numbers. So in a fork every
         // run calls it, or tracing would change the run.
-        if request.trace.is_some() || guard::is_fork() { guard::without_capture(run) } else { run() }
+        if request.outputs.trace.is_some() || guard::is_fork() { guard::without_capture(run) } else { run() }
     });
     ran.map_or_else(|violation| request.lost(Verdict::Broken, violation).into(), |ran| ran.attempt)
 }
@@ -99,16 +101,16 @@ pub(crate) fn once(story: &Story, request: &RunRequest, witness: Option<Decision
 
 /// Makes the run that an exhaustive search has planned. Also returns that plan, extended by the choices it has met.
 pub(crate) fn explore_once(story: &Story, request: &RunRequest, run: Run) -> (RunResult, Run) {
-    guard::on_fresh_thread(request.seed, STACK, move || {
+    guard::on_fresh_thread(request.recipe.seed, STACK, move || {
         let (strategy, followed) = run.follow();
-        let new_sim = |config| Sim::scheduled(Seed(request.seed), config, strategy);
+        let new_sim = |config| Sim::scheduled(Seed(request.recipe.seed), config, strategy);
         (perform(story, &request.with_any_controls(), Mode::Here, new_sim).attempt.result, followed.run())
     })
 }
 
 /// Makes an attempt on the calling thread, on behalf of the function `check`.
 pub(crate) fn on_this_thread(story: &Story, request: &RunRequest, mode: Mode) -> RunAttempt {
-    perform(story, request, mode, |config| Sim::with(Seed(request.seed), config)).attempt
+    perform(story, request, mode, |config| Sim::with(Seed(request.recipe.seed), config)).attempt
 }
 
 fn on_fresh_thread(
@@ -117,7 +119,7 @@ fn on_fresh_thread(
     mode: Mode,
     new_sim: impl FnOnce(Seed, Config) -> Sim + Send,
 ) -> CompletedRun {
-    let seed = start::boot_seed(story, request);
+    let seed = start::boot_seed(story, &request.recipe);
     guard::on_fresh_thread(seed, STACK, || {
         perform(story, request, mode, |config| new_sim(Seed(seed), config))
     })
@@ -132,50 +134,50 @@ fn create_world(
 ) -> Sim {
     let config = Config {
         schedule,
-        overrides: request.overrides.clone(),
-        trace: request.trace.is_some(),
+        overrides: request.recipe.overrides.clone(),
+        trace: request.outputs.trace.is_some(),
         max_time: Some(story.time_limit()),
-        ends_at: request.until_ns.map(Duration::from_nanos),
+        ends_at: request.recipe.until_ns.map(Duration::from_nanos),
         // `Asynchronous` is the exhaustive search, which covers orders of events but not random decisions.
-        buggify: request.schedule != Schedule::Asynchronous,
-        max_events: Some(request.max_events.unwrap_or(MAX_EVENTS)),
+        buggify: request.recipe.schedule != Schedule::Asynchronous,
+        max_events: Some(request.limits.max_events.unwrap_or(MAX_EVENTS)),
         epoch: story.start_of_clocks(),
         ..Config::default()
     };
     let mut sim = new_sim(config);
     sim.set_rules(SimulatorRules {
-        forces_ext4: request.rules.forces_ext4,
-        gets_output_of_own_thread: !request.runs_in_test,
+        forces_ext4: request.recipe.rules.forces_ext4,
+        gets_output_of_own_thread: !request.attempt.runs_in_test,
         owns_thread: !story.profile().has_code_in_worker(),
     });
     story.rules.configure(&mut sim);
     if !backtrace::is_captured(story, request) {
         sim.without_backtraces();
     }
-    if request.locates_futures {
+    if request.attempt.locates_futures {
         sim.locate_futures();
     }
-    if let Some(statics) = &request.private_statics {
+    if let Some(statics) = &request.attempt.private_statics {
         sim.make_private(statics);
     }
-    if request.traces_packets {
+    if request.outputs.traces_packets {
         sim.trace_packets();
     }
     // Let the trace show the messages and files that contain the value that the report follows.
-    if let Some(value) = &request.follows {
+    if let Some(value) = &request.outputs.follows {
         sim.trace_bytes(&crate::history::dispute::patterns(value));
     }
-    if let Some(timeout) = request.timeout {
+    if let Some(timeout) = request.limits.timeout {
         sim.limit_cpu_time(timeout);
     }
-    for endless in &request.loops {
+    for endless in &request.attempt.loops {
         sim.pause_in(*endless);
     }
-    sim.output(if request.is_silent { Output::Hidden } else { Output::Labelled });
-    if let Some(folder) = &request.cores {
+    sim.output(if request.outputs.is_silent { Output::Hidden } else { Output::Labelled });
+    if let Some(folder) = &request.outputs.cores {
         process::write_cores_to(folder);
     }
-    if let (Some(folder), Some(reader)) = (&request.coverage, request.line_reader) {
+    if let (Some(folder), Some(reader)) = (&request.outputs.coverage, request.line_reader) {
         source_coverage::folder::record_in(folder.clone(), reader);
     }
     sim
@@ -183,18 +185,18 @@ fn create_world(
 
 fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
     RunContext::new(RunSetup {
-        random: SeedAndSchedule::of(story, request).into(),
-        shares_start: SeedAndSchedule::shared(story, request).is_some().into(),
+        random: SeedAndSchedule::of(story, &request.recipe).into(),
+        shares_start: SeedAndSchedule::shared(story, &request.recipe).is_some().into(),
         starts: story.starts,
         time_limit: story.time_limit(),
-        options: request.rules.clone(),
+        options: request.recipe.rules.clone(),
         story: story.rules.clone(),
         has_front_end: story.profile() != StoryKind::Linked,
-        rehearsal: request.rehearsal.clone(),
-        live_restarts: request.live_restarts,
-        controls: request.controls.clone().unwrap_or_default(),
-        lacks_controls: request.controls.is_none(),
-        wants_history: request.history.is_some(),
+        rehearsal: request.recipe.rehearsal.clone(),
+        live_restarts: request.attempt.live_restarts,
+        controls: request.recipe.controls.clone().unwrap_or_default(),
+        lacks_controls: request.recipe.controls.is_none(),
+        wants_history: request.outputs.history.is_some(),
     })
 }
 
@@ -208,13 +210,13 @@ fn perform(
     // Keep nodes from changing the host's files.
     guard::refuse_files();
     // Seeds that share a startup phase boot with a common schedule: see `start.rs`.
-    let shared = SeedAndSchedule::shared(story, request);
-    let boot = shared.unwrap_or(SeedAndSchedule::of(story, request));
+    let shared = SeedAndSchedule::shared(story, &request.recipe);
+    let boot = shared.unwrap_or(SeedAndSchedule::of(story, &request.recipe));
     let context = new_context(story, request);
     let mut sim = create_world(story, request, boot.schedule, new_sim);
     let mut kept_stage = None;
     let world = mode.run(&mut sim, |world| {
-        let stage = kept_stage.insert(Stage::new(world, request.bug.clone(), context.clone()));
+        let stage = kept_stage.insert(Stage::new(world, request.recipe.bug.clone(), context.clone()));
         story.run(stage.clone())
     });
     if let Some(stage) = kept_stage {

@@ -111,7 +111,7 @@ pub(crate) enum Need {
 pub(crate) struct RunAttempt {
     pub(crate) result: RunResult,
     pub(crate) need: Option<Need>,
-    /// Whether the run may have a deadlock, which only an attempt that [locates futures](super::RunRequest) can describe.
+    /// Whether the run may have a deadlock, which only an attempt that [locates futures](super::request::AttemptOptions) can describe.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_places: bool,
     /// The static variables that had changed when a native node restarted.

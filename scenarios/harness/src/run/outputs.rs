@@ -20,12 +20,12 @@ pub(super) fn write(
 ) -> Result<CompletedRun, Violation> {
     let error = Arc::new(OnceLock::new());
     let mut listener = None;
-    if let Some(path) = &request.decisions {
+    if let Some(path) = &request.outputs.decisions {
         let file = File::create(path).map_err(|error| unwritten("the decisions are", path, &error))?;
         listener = Some(record_decisions(file, error.clone()));
     }
     let mut ran = perform(listener);
-    if let (Some(path), Some(error)) = (&request.decisions, error.get()) {
+    if let (Some(path), Some(error)) = (&request.outputs.decisions, error.get()) {
         return Err(unwritten("the decisions are", path, error));
     }
     let save = |what, path: &Option<PathBuf>, content: Option<Vec<u8>>| match (path, content) {
@@ -36,9 +36,13 @@ pub(super) fn write(
     };
     // This process makes only one run, so its CPU time is that of the run.
     let reached = |_| serde_json::to_vec(&(cpu_time().as_millis() as u64, mutant::reached())).ok();
-    save("the reached mutants are", &request.reached, request.reached.as_ref().and_then(reached))?;
-    save("the trace is", &request.trace, ran.trace.take())?;
-    save("the history is", &request.history, ran.history.take().map(String::into_bytes))?;
+    save(
+        "the reached mutants are",
+        &request.outputs.reached,
+        request.outputs.reached.as_ref().and_then(reached),
+    )?;
+    save("the trace is", &request.outputs.trace, ran.trace.take())?;
+    save("the history is", &request.outputs.history, ran.history.take().map(String::into_bytes))?;
     Ok(ran)
 }
 

@@ -10,50 +10,50 @@ use stormglass_sim::chance::Ratio;
 use stormglass_sim::process::branch::reseed;
 use stormglass_sim::{Schedule, Seed, World, guard};
 
-use super::RunRequest;
+use super::Recipe;
 use crate::story::Story;
 use crate::story::context::{RunContext, SeedAndSchedule, planned_condition};
 use crate::support::RandomStream;
 use crate::weather::conditions::Condition;
 
 /// Returns the seed with which the world of a run boots.
-pub(super) fn boot_seed(story: &Story, request: &RunRequest) -> u64 {
-    SeedAndSchedule::shared(story, request).map_or(request.seed, |start| start.seed)
+pub(super) fn boot_seed(story: &Story, recipe: &Recipe) -> u64 {
+    SeedAndSchedule::shared(story, recipe).map_or(recipe.seed, |start| start.seed)
 }
 
 impl SeedAndSchedule {
-    pub(super) fn of(story: &Story, request: &RunRequest) -> Self {
-        Self { seed: request.seed, schedule: story.schedule(request.schedule) }
+    pub(super) fn of(story: &Story, recipe: &Recipe) -> Self {
+        Self { seed: recipe.seed, schedule: story.schedule(recipe.schedule) }
     }
 
     /// Returns the seed and schedule of a run's start; `None` if it shares none.
-    pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<Self> {
+    pub(super) fn shared(story: &Story, recipe: &Recipe) -> Option<Self> {
         let starts = story.starts.filter(|starts| starts.seeds > 1)?;
-        if story.allows_early_faults && may_have_early_faults(request) {
+        if story.allows_early_faults && may_have_early_faults(recipe) {
             return None;
         }
-        let schedule = match request.schedule {
+        let schedule = match recipe.schedule {
             // This is the exhaustive search, which must control the order of events from time 0.
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
             _ => Schedule::default(),
         };
-        Some(Self { seed: starts.start_of(request.seed), schedule })
+        Some(Self { seed: starts.start_of(recipe.seed), schedule })
     }
 }
 
 /// Predicts whether the run will draw the condition that faults begin while its cluster forms. Its start is then its own.
-pub(crate) fn may_have_early_faults(request: &RunRequest) -> bool {
-    match &request.rehearsal {
+pub(crate) fn may_have_early_faults(recipe: &Recipe) -> bool {
+    match &recipe.rehearsal {
         // A rehearsal has no faults, but may repeat the setup.
         Some(rehearsal) => rehearsal.repeats_setup,
-        None => may_draw(request, Condition::FormingCluster),
+        None => may_draw(recipe, Condition::FormingCluster),
     }
 }
 
 /// Predicts whether a seed will draw the second of the two values of a dimension.
-pub(crate) fn may_draw(request: &RunRequest, condition: Condition) -> bool {
-    let (RunRequest { seed, rules, overrides, .. }, dimension) = (request, condition.dimension());
+pub(crate) fn may_draw(recipe: &Recipe, condition: Condition) -> bool {
+    let (Recipe { seed, rules, overrides, .. }, dimension) = (recipe, condition.dimension());
     // A run that is similar to a finding has another seed, and gets the condition from an override.
     let stream = RandomStream::Setting(&dimension.setting()).to_string();
     let is_overridden =

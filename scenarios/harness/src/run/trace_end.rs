@@ -48,7 +48,8 @@ pub(super) fn add_dispute(
         dispute.is_secondary =
             outcome.failures.len() > 1 && !outcome.violation().is_some_and(Violation::is_of_history);
         // Whether this run has searched its messages and files for the disputed value.
-        dispute.is_searched = request.follows.is_some() && request.follows == outcome.disputed_value;
+        dispute.is_searched =
+            request.outputs.follows.is_some() && request.outputs.follows == outcome.disputed_value;
         append(json!(OrderLine { at: outcome.at_ns, node: "world", event: "order", cause: 0, dispute }));
     }
 }

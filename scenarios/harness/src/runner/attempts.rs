@@ -37,7 +37,7 @@ pub(crate) trait Host {
 /// and the static variables whose reset makes the run fail.
 pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunRequest) -> Option<RunResult> {
     let mut mode = host.first_mode(story, request);
-    if request.private_statics.is_some() {
+    if request.attempt.private_statics.is_some() {
         mode = mode.in_fork();
     }
     let mut attempt = host.attempt(story, request, mode).unwrap_or_else(|| lacks_fork(request).into());
@@ -45,9 +45,9 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
         let RunAttempt { result, need, lacks_places, survivors, .. } = attempt;
         let next = match need {
             Some(Need::Controls) => return None,
-            Some(Need::TimeIn(endless)) if request.loops.len() < MAX_ENDLESS_LOOPS => {
+            Some(Need::TimeIn(endless)) if request.attempt.loops.len() < MAX_ENDLESS_LOOPS => {
                 request.announce("a thread is in a loop without system calls; the run starts again, and lets time pass there");
-                request.loops.push(endless);
+                request.attempt.loops.push(endless);
                 mode
             }
             Some(Need::Fork) => Mode::Fork,
@@ -62,7 +62,7 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
             }
             _ => {
                 let mut result = with_places(host, story, request, mode, result, lacks_places);
-                if let Some(private) = &request.private_statics {
+                if let Some(private) = &request.attempt.private_statics {
                     statics::add_clue(&mut result, private);
                 }
                 host.accept(request);
@@ -95,25 +95,18 @@ fn with_places(
     if !lacks_places && !lacks_caller {
         return first;
     }
-    let request = RunRequest {
-        locates_futures: request.locates_futures || lacks_places,
-        captures_stacks: request.captures_stacks || lacks_caller,
-        is_silent: request.is_silent || lacks_caller,
-        ..request.clone()
-    };
+    let mut request = request.clone();
+    request.attempt.locates_futures |= lacks_places;
+    request.attempt.captures_stacks |= lacks_caller;
+    request.outputs.is_silent |= lacks_caller;
     let repeated = host.attempt(story, &request, mode).map(|attempt| attempt.result);
     repeated.filter(|repeated| repeated.digest == first.digest).unwrap_or(first)
 }
 
 /// Returns the settings that a seed of a story file draws. Without controls, its run ends before any node starts.
 pub(super) fn drawn_settings(host: &mut dyn Host, request: &RunRequest) -> BTreeMap<String, String> {
-    let start = RunRequest {
-        controls: None,
-        may_branch: false,
-        shows_logs: false,
-        coverage: None,
-        ..request.without_files()
-    };
+    let mut start = request.without_files().branching(false).with_logs(false);
+    (start.recipe.controls, start.outputs.coverage) = (None, None);
     let attempt = host.story(&start).ok().and_then(|story| host.attempt(&story, &start, Mode::Here));
     attempt.map(|attempt| attempt.result.settings).unwrap_or_default()
 }
@@ -126,7 +119,7 @@ fn lacks_runtime(host: &mut dyn Host, story: &Story, request: &RunRequest, resul
         panic.map(|panic| (panic.place.clone(), run.events))
     };
     // The probes continue until well after the panic.
-    let request = RunRequest { max_events: Some(2 * result.events + 1000), ..request.without_files() };
+    let request = request.without_files().within_events(Some(2 * result.events + 1000));
     let mut probe =
         |has_runtime| Some(site(&host.attempt(story, &request, Mode::Probe { has_runtime })?.result));
     let with_runtime = probe(true).filter(|found| *found != site(result));
@@ -165,8 +158,11 @@ impl RunResult {
 /// Makes an attempt in this fork, and returns it as JSON for [`read_answer`].
 pub(super) fn answer(request: &RunRequest, mode: Mode, attempt: impl FnOnce() -> RunAttempt) -> Vec<u8> {
     // In the other modes, the fork of an experiment may be reused, so the worker discards its output.
-    let is_experiment = request.is_experiment && mode == Mode::Fork;
-    if is_experiment || request.locates_futures || matches!(mode, Mode::Probe { .. } | Mode::FirstStep) {
+    let is_experiment = request.attempt.is_experiment && mode == Mode::Fork;
+    if is_experiment
+        || request.attempt.locates_futures
+        || matches!(mode, Mode::Probe { .. } | Mode::FirstStep)
+    {
         silence();
     }
     mode.prepare();
@@ -245,10 +241,11 @@ impl<'a> TestHost<'a> {
 
     /// Runs on a new thread, which is abandoned if a step does not return.
     fn on_watched_thread(self, request: &RunRequest, mode: Mode) -> RunAttempt {
-        let (story, max_events) = (self.story.clone(), request.max_events.or(Some(u64::MAX)));
-        let own = RunRequest { captures_stacks: true, runs_in_test: true, max_events, ..request.clone() };
+        let (story, max_events) = (self.story.clone(), request.limits.max_events.or(Some(u64::MAX)));
+        let mut own = request.clone().within_events(max_events);
+        (own.attempt.captures_stacks, own.attempt.runs_in_test) = (true, true);
         let run = move || run::on_this_thread(&story, &own, mode);
-        guard::on_watched_thread(request.seed, STACK, STEP / 2, run).unwrap_or_else(|step| {
+        guard::on_watched_thread(request.recipe.seed, STACK, STEP / 2, run).unwrap_or_else(|step| {
             // A node may also have called `exit`, which works only with a thread per task.
             let need = (step == guard::EXIT).then_some(Need::Threads);
             let result = request.lost(Verdict::Liveness, Violation::new("hang", "every step ends", step));

@@ -55,14 +55,15 @@ impl<H: Host> Runner<H> {
     pub(super) fn add_controls(&mut self, story: &Story, request: &mut RunRequest) {
         let shared = |settings: &BTreeMap<String, String>, plan| {
             let mut shared = request.rehearsed(REHEARSAL_SEED, plan);
-            shared.rules.settings.pinned.clone_from(&request.rules.settings.pinned);
-            shared.rules.settings.recalled.clone_from(settings);
-            RunRequest { bug: None, mutant: None, ..shared }
+            shared.recipe.rules.settings.pinned.clone_from(&request.recipe.rules.settings.pinned);
+            shared.recipe.rules.settings.recalled.clone_from(settings);
+            (shared.recipe.bug, shared.recipe.mutant) = (None, None);
+            shared
         };
-        let mut controls = request
-            .controls
-            .clone()
-            .unwrap_or_else(|| self.rehearse(shared(&BTreeMap::new(), RehearsalPlan::default())).controls);
+        let mut controls =
+            request.recipe.controls.clone().unwrap_or_else(|| {
+                self.rehearse(shared(&BTreeMap::new(), RehearsalPlan::default())).controls
+            });
         if story.profile() == StoryKind::StoryFile && !controls.settings.is_empty() {
             let drawn = attempts::drawn_settings(&mut self.host, request);
             if !drawn.is_empty() && drawn != controls.settings {
@@ -71,7 +72,7 @@ impl<H: Host> Runner<H> {
         }
         let disturbs_setup = match story.setup_faults {
             SetupFaults::Never => false,
-            SetupFaults::InSomeSeeds => start::may_have_early_faults(request),
+            SetupFaults::InSomeSeeds => start::may_have_early_faults(&request.recipe),
             SetupFaults::Always => true,
         };
         if disturbs_setup && controls.repeats_setup.is_none() {
@@ -90,7 +91,7 @@ impl<H: Host> Runner<H> {
         }
         if controls.disk_use() == DiskUse::Writes
             && controls.survives_outage.is_none()
-            && start::may_draw(request, Condition::AllDown)
+            && start::may_draw(&request.recipe, Condition::AllDown)
         {
             let plan = RehearsalPlan { crashes_all: true, ..Default::default() };
             let outage = self.rehearse(shared(&controls.settings, plan));
@@ -98,7 +99,7 @@ impl<H: Host> Runner<H> {
             controls.survives_outage =
                 Some(if outage.has_crashed { Answer::Yes } else { outage.controls.passes });
         }
-        request.controls = Some(controls);
+        request.recipe.controls = Some(controls);
     }
 
     /// Returns the controls for a repetition of `run`, and its excuse, unless the shared controls fit it.
@@ -121,7 +122,7 @@ impl<H: Host> Runner<H> {
         if !doubts.shortfalls.is_empty() && (own.baseline.is_none() || own.exceeds(&doubts.shortfalls)) {
             let actions = run.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
             let plan = RehearsalPlan { actions, operations: doubts.successes, ..Default::default() };
-            own = self.rehearse(like(request, run, request.seed, plan)).controls;
+            own = self.rehearse(like(request, run, request.recipe.seed, plan)).controls;
             if own.baseline.is_none() && shared.baseline.is_none() {
                 run.examination.suspicions.has_unexamined_errors = true;
             }
@@ -181,7 +182,7 @@ impl<H: Host> Runner<H> {
                 classes.push(sample.class.clone());
             }
         }
-        let mut own = measure(request.seed, classes, 2 * earlier);
+        let mut own = measure(request.recipe.seed, classes, 2 * earlier);
         if samples.iter().any(|after| compare(after, &own) == Health::NoEvidence) {
             run.examination.suspicions.has_unexamined_errors = true;
         }
@@ -214,8 +215,10 @@ impl<H: Host> Runner<H> {
                 Experiment::LargeRequests => "large requests",
                 Experiment::Load { .. } => "ordinary requests",
             };
-            let plan = RehearsalPlan { experiment: Some(experiment), ..Default::default() };
-            let run = self.execute(RunRequest { rehearsal: Some(plan), ..request.clone() }).result;
+            let mut trial = request.clone();
+            trial.recipe.rehearsal =
+                Some(RehearsalPlan { experiment: Some(experiment), ..Default::default() });
+            let run = self.execute(trial).result;
             let found = run.examination.rehearsal;
             report.obstacle = report.obstacle.take().or(found.obstacle);
             report.warnings.extend(found.warnings);
@@ -241,6 +244,6 @@ impl<H: Host> Runner<H> {
 /// Returns the request of a rehearsal that has the settings of `run`.
 fn like(request: &RunRequest, run: &RunResult, seed: u64, plan: RehearsalPlan) -> RunRequest {
     let mut rehearsal = request.rehearsed(seed, plan);
-    rehearsal.rules.settings.recalled.clone_from(&run.settings);
+    rehearsal.recipe.rules.settings.recalled.clone_from(&run.settings);
     rehearsal
 }

@@ -17,7 +17,7 @@ use crate::outcome::{Failure, RunResult, Verdict, Violation};
 use crate::run::branch::BootSnapshots;
 use crate::run::costs::CpuCosts;
 use crate::run::mode::{Mode, Need, RunAttempt};
-use crate::run::{self, Catalog, RunRequest, STACK, STEP};
+use crate::run::{self, Catalog, Recipe, RunRequest, STACK, STEP};
 use crate::story::Story;
 use crate::support::{from_bytes, os};
 
@@ -96,22 +96,28 @@ impl WorkerHost {
 
     /// Returns whether a run gets a fork of the worker itself, so that a mutant's static variables reach no other run.
     fn runs_alone(&self, request: &RunRequest) -> bool {
-        request.cpu_limit.is_some() && guard::COVERED && !self.servers.is_empty()
+        request.limits.cpu_limit.is_some() && guard::COVERED && !self.servers.is_empty()
     }
 
     fn in_fork(&self, server: usize, request: &RunRequest, mode: Mode, may_reuse: bool) -> RunAttempt {
         // The output of these attempts is discarded, and must not displace that of the run which they examine.
-        if !request.locates_futures && !request.is_experiment && !matches!(mode, Mode::Probe { .. }) {
+        if !request.attempt.locates_futures
+            && !request.attempt.is_experiment
+            && !matches!(mode, Mode::Probe { .. })
+        {
             _ = self.output.as_ref().map(|output| output.end(false));
         }
         let ask = || {
             let server =
                 self.servers[server].process.as_ref().map_err(|it| io::Error::other(it.to_string()))?;
-            let holds_output = may_reuse || mode == Mode::Trial || request.is_experiment;
+            let holds_output = may_reuse || mode == Mode::Trial || request.attempt.is_experiment;
             let message = serde_json::to_vec(&(request, mode, holds_output)).map_err(io::Error::from)?;
             // A thread that never blocks cannot end its run at the timeout by itself.
-            let limit =
-                request.timeout.filter(|_| mode == Mode::Threads).map_or(STEP, |timeout| timeout.min(STEP));
+            let limit = request
+                .limits
+                .timeout
+                .filter(|_| mode == Mode::Threads)
+                .map_or(STEP, |timeout| timeout.min(STEP));
             if may_reuse {
                 server.in_reused_fork(limit, &message)
             } else {
@@ -119,7 +125,9 @@ impl WorkerHost {
             }
         };
         match &self.output {
-            Some(output) if request.is_experiment => read_answer(request, output.without_output_of(ask)),
+            Some(output) if request.attempt.is_experiment => {
+                read_answer(request, output.without_output_of(ask))
+            }
             _ => read_answer(request, ask()),
         }
     }
@@ -128,14 +136,14 @@ impl WorkerHost {
     /// the passes, and must agree.
     fn with_reuse(&mut self, index: usize, request: &RunRequest, mode: Mode) -> RunAttempt {
         // Watching wakers changes constants, which a reused fork does not restore.
-        if request.locates_futures {
+        if request.attempt.locates_futures {
             return self.in_fork(index, request, mode, false);
         }
         let server = &self.servers[index];
         let is_waiting = |server: &ServerState| server.process.as_ref().is_ok_and(|it| it.has_waiting_fork());
         let may_reuse = server.passes >= PASSES_BEFORE_REUSE && !server.has_diverged;
         // Experiments may fail in a correct test, and a failure that counts is repeated afterwards.
-        if request.is_experiment {
+        if request.attempt.is_experiment {
             return self.in_fork(index, request, mode, may_reuse);
         }
         let is_reused = may_reuse && is_waiting(server);
@@ -203,9 +211,9 @@ impl Host for WorkerHost {
             return Mode::Threads;
         }
         if !self.begins_on_threads.contains_key(story.name()) {
-            let first = RunRequest::new(story.name(), 0, None).with_any_controls();
+            let first = Recipe::of_seed(story.name(), 0, None).request().with_any_controls();
             let RunAttempt { need, .. } = self.in_fork(0, &first, Mode::FirstStep, false);
-            self.begins_on_threads.insert(first.story, need == Some(Need::Threads));
+            self.begins_on_threads.insert(first.recipe.story, need == Some(Need::Threads));
         }
         if self.begins_on_threads[story.name()] { Mode::Threads } else { Mode::Trial }
     }
@@ -233,13 +241,13 @@ impl Host for WorkerHost {
 
     fn accept(&mut self, request: &RunRequest) {
         // The streams may be closed.
-        _ = self.output.as_ref().map(|output| output.end(!request.is_silent));
+        _ = self.output.as_ref().map(|output| output.end(!request.outputs.is_silent));
     }
 }
 
 /// Calls `answer` in a fork that is killed at the request's limit of CPU time. A mutant may well crash it.
 fn alone(request: &RunRequest, answer: &dyn Fn() -> Vec<u8>) -> RunAttempt {
-    let seconds = request.cpu_limit.unwrap_or(u64::MAX);
+    let seconds = request.limits.cpu_limit.unwrap_or(u64::MAX);
     let hang = |why| (Verdict::Liveness, Violation::new("hang", "every step returns", why));
     let (verdict, violation) = match guard::in_fork(STEP, || {
         // If the limit cannot be set, the campaign's limit on real time ends the run.

@@ -57,23 +57,25 @@ impl<H: Host> Runner<H> {
 
     /// Returns the result of a request. Its files are those of the execution that has the first failure.
     pub(crate) fn run(&mut self, request: RunRequest) -> SeedRun {
-        if request.rehearsal.is_some() {
+        if request.recipe.rehearsal.is_some() {
             return self.rehearse_with_experiments(request);
         }
         let mut first = self.execute(request);
         if !first.result.examination.suspicions.raise_doubts(first.result.verdict) {
             first.result.examination = first.result.examination.for_caller();
+            first.result.put_first(&first.request.recipe.focus);
             return first;
         }
-        let mut request = RunRequest { may_branch: false, loops: Vec::new(), ..first.request.clone() };
+        let mut request = first.request.clone().branching(false);
+        request.attempt.loops.clear();
         let (mut result, controls) = (first.result.clone(), first.result.controls.clone());
         let mut all = vec![(first, Vec::new())];
         if result.examination.suspicions.has_failed_setup && !is_final(&result, None) {
-            request.keep(Condition::FormedCluster);
+            request.recipe.keep(Condition::FormedCluster);
             result.warn_of_outage(Remark::SetupCannotResume);
             result = merge(result, self.repeat(&mut all, &request, "has no faults during the setup"), None);
         } else if let Some((own, excuse)) = self.own_controls(&request, &mut result) {
-            request.controls = Some(own);
+            request.recipe.controls = Some(own);
             let later = self.repeat(&mut all, &request, "waits for what works in a rehearsal of this seed");
             result = merge(result, later, excuse.as_ref());
         }
@@ -84,6 +86,7 @@ impl<H: Host> Runner<H> {
         if result.examination.suspicions.has_unexamined_errors {
             result.lacks(MissingEvidence::UnexaminedErrors);
         }
+        result.put_first(&all[0].0.request.recipe.focus);
         let RunResult { verdict, failures, gaps, tested, costs, .. } = result;
 
         let has_first = |run: &RunResult| {
@@ -114,13 +117,13 @@ impl<H: Host> Runner<H> {
         };
         loop {
             let is_cluster_test = matches!(story.profile(), StoryKind::StoryFile | StoryKind::Maelstrom)
-                || self.cluster_tests.contains(&request.story);
-            if is_cluster_test && request.rehearsal.is_none() {
+                || self.cluster_tests.contains(&request.recipe.story);
+            if is_cluster_test && request.recipe.rehearsal.is_none() {
                 self.add_controls(&story, &mut request);
             }
             match attempts::execute(&mut self.host, &story, &mut request) {
                 Some(result) => return SeedRun { request, result },
-                None => _ = self.cluster_tests.insert(request.story.clone()),
+                None => _ = self.cluster_tests.insert(request.recipe.story.clone()),
             }
         }
     }
@@ -148,20 +151,20 @@ impl<H: Host> Runner<H> {
         }
         // Only a repetition that watches too can show that the server no longer flaps.
         if run.conditions.get(Dimension::Watch.name()).is_some_and(|it| it == Condition::LongWatch.name()) {
-            request.keep(Condition::LongWatch);
+            request.recipe.keep(Condition::LongWatch);
         }
         // A replay follows the scripts of the result in every execution, so the repetitions must not plan their own. The
         // scripts of a storm that was cut short would lack its later faults.
         let follows_first = suspicions.is_storm_over && !run.scripts.is_empty();
         if follows_first {
-            request = request.with_scripts(&run.scripts);
+            request.recipe = request.recipe.with_scripts(&run.scripts);
         }
         // A restart after each disk fault changes the rest of the storm, and so may avoid a rare bug by chance. One after
         // the storm also cures a hang that some later fault has caused. So the disk is blamed only if both work.
         let after_storm = suspicions.is_storm_over.then_some(LiveRestarts::AfterStorm);
         let mut repetitions = Vec::new();
         for live_restarts in std::iter::once(LiveRestarts::AfterEachFault).chain(after_storm) {
-            request.live_restarts = live_restarts;
+            request.attempt.live_restarts = live_restarts;
             let mut later = self.repeat(all, &request, "restarts the servers that have had a disk error");
             if follows_first && let Some((SeedRun { result, .. }, _)) = all.last_mut() {
                 result.scripts.clone_from(&run.scripts);

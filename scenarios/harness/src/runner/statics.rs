@@ -23,7 +23,7 @@ pub(super) fn watch() {
 
 /// Returns whether a run has had no failure, up to its end or to the event at which `shrink` gives it up.
 pub(super) fn has_passed(request: &RunRequest, result: &RunResult) -> bool {
-    result.verdict == Verdict::Holds || request.max_events.is_some_and(|max| result.events >= max)
+    result.verdict == Verdict::Holds || request.limits.max_events.is_some_and(|max| result.events >= max)
 }
 
 /// The result of an experiment.
@@ -59,12 +59,13 @@ pub(super) fn lacks_reset(
     survivors: &[String],
     mut attempt: impl FnMut(&RunRequest) -> Option<RunAttempt>,
 ) -> bool {
-    if survivors.is_empty() || request.rehearsal.is_some() {
+    if survivors.is_empty() || request.recipe.rehearsal.is_some() {
         return false;
     }
     let mut experiment = |names: &[String], resets| {
-        let private_statics = Some(PrivateStatics { names: names.to_vec(), resets });
-        let request = RunRequest { private_statics, is_experiment: true, ..request.without_files() };
+        let mut request = request.without_files();
+        request.attempt.private_statics = Some(PrivateStatics { names: names.to_vec(), resets });
+        request.attempt.is_experiment = true;
         attempt(&request).map_or(ResetResult::Unclear, |attempt| ResetResult::of(&request, &attempt))
     };
     if experiment(survivors, true) == ResetResult::Passes {
@@ -80,7 +81,7 @@ pub(super) fn lacks_reset(
     let is_needed = !names.is_empty()
         && experiment(&names, false) == ResetResult::Passes
         && experiment(&names, true) == ResetResult::Fails;
-    request.private_statics = is_needed.then_some(PrivateStatics { names, resets: true });
+    request.attempt.private_statics = is_needed.then_some(PrivateStatics { names, resets: true });
     is_needed
 }
 

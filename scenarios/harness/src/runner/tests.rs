@@ -9,6 +9,7 @@ use crate::outcome::{
     Answer, Baseline, Capability, ErrorOrigin, Failure, FailureSignature, HistorySymptom, LoadSample,
     Measurement, MissingEvidence, RequestClass, RequestKind, WorkingShare,
 };
+use crate::run::Recipe;
 use crate::story::Story;
 use crate::support::SmallRng;
 
@@ -63,12 +64,12 @@ fn noise() -> Failure {
 }
 
 fn result(request: &RunRequest, mut failures: Vec<Failure>) -> RunResult {
-    failures.sort_by_key(|failure| (request.rules.knows(failure), std::cmp::Reverse(failure.verdict)));
+    failures.sort_by_key(|failure| (request.recipe.rules.knows(failure), std::cmp::Reverse(failure.verdict)));
     let verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(Verdict::Holds);
     let (mut hasher, mut inputs) = (DefaultHasher::new(), request.without_files());
-    inputs.rules.known.clear();
+    inputs.recipe.rules.known.clear();
     serde_json::to_string(&inputs).unwrap().hash(&mut hasher);
-    let controls = request.controls.clone().unwrap_or_default();
+    let controls = request.recipe.controls.clone().unwrap_or_default();
     let lost = request.lost(verdict, Violation::new("", "", ""));
     RunResult { verdict, failures, controls, digest: Some(hasher.finish()), ..lost }
 }
@@ -81,9 +82,9 @@ fn run(request: RunRequest, invent: impl Fn(&RunRequest) -> RunResult) -> (RunRe
     let executions = RefCell::new(Vec::new());
     let attempt = &|_: &Story, request: &RunRequest| {
         let run = invent(request);
-        request.trace.iter().for_each(|path| fs::write(path, format!("{:?}", run.digest)).unwrap());
+        request.outputs.trace.iter().for_each(|path| fs::write(path, format!("{:?}", run.digest)).unwrap());
         // A run without controls is a rehearsal, or ends at its start.
-        executions.borrow_mut().extend(request.controls.is_some().then(|| run.clone()));
+        executions.borrow_mut().extend(request.recipe.controls.is_some().then(|| run.clone()));
         run.into()
     };
     let merged = Runner::new(InProcess { story_of: &|_| story.clone(), attempt }).run(request).result;
@@ -96,10 +97,10 @@ fn invent(request: &RunRequest, case: u64, is_noisy: bool) -> RunResult {
     let failures = all_failures().into_iter().filter(|_| rng.percent(10));
     let mut run = result(request, failures.chain(is_noisy.then(noise)).collect());
     run.settings.insert("size".into(), rng.below(2).to_string());
-    if request.rehearsal.is_some() {
+    if request.recipe.rehearsal.is_some() {
         let share = if rng.percent(70) { WorkingShare::All } else { WorkingShare::Only(1) };
         let load = Vec::from_iter(
-            request.rehearsal.iter().flat_map(|it| &it.experiment).map(|_| sample(100 * rng.below(2))),
+            request.recipe.rehearsal.iter().flat_map(|it| &it.experiment).map(|_| sample(100 * rng.below(2))),
         );
         let baseline = Baseline { measurements: writers(share), load, ..Baseline::default() };
         run.examination.rehearsal.baseline = Some(baseline).filter(|_| rng.percent(90));
@@ -131,11 +132,10 @@ fn no_failure_or_outage_vanishes_without_a_printed_excuse() {
     let (mut excused, mut kept_from_earlier, mut most_executions) = (0, 0, 0);
     let trace = tempfile::NamedTempFile::new().unwrap();
     for case in 0..5000_u64 {
-        let mut request =
-            RunRequest { trace: Some(trace.path().into()), ..RunRequest::new("story", 2 + case, None) };
+        let mut request = Recipe::of_seed("story", 2 + case, None).request().traced_to(trace.path().into());
         // A known failure does not end the search for others, so these seeds get the most executions.
         let known = all_failures().into_iter().filter(|_| case.is_multiple_of(4));
-        request.rules.known.extend(known.take(case as usize % 7).map(|failure| failure.id()));
+        request.recipe.rules.known.extend(known.take(case as usize % 7).map(|failure| failure.id()));
         let (merged, all) = run(request, |request| invent(request, case, false));
 
         let warns = |text: &str| merged.tested.notes.keys().any(|note| note.contains(text));
@@ -180,8 +180,8 @@ fn no_failure_or_outage_vanishes_without_a_printed_excuse() {
 fn an_unrelated_known_failure_changes_nothing_else() {
     for case in 0..3000 {
         let [quiet, noisy] = [false, true].map(|is_noisy| {
-            let mut request = RunRequest::new("story", 2 + case, None);
-            request.rules.known.extend(is_noisy.then(|| noise().id()));
+            let mut request = Recipe::of_seed("story", 2 + case, None).request();
+            request.recipe.rules.known.extend(is_noisy.then(|| noise().id()));
             let (mut merged, _) = run(request, |request| invent(request, case, is_noisy));
             merged.failures.retain(|failure| *failure != noise());
             (merged.failures, merged.controls, merged.tested.notes)
@@ -196,11 +196,11 @@ fn a_setup_is_unrepeatable_only_if_the_second_time_adds_a_failure() {
     for (added, expected) in
         [(None, Answer::Yes), (Some(exit_of("setup")), Answer::No), (Some(out_of_time), Answer::Unknown)]
     {
-        let mut request = RunRequest::new("story", 2, None);
-        request.keep(Condition::FormingCluster);
-        request.rules.known.insert(noise().id());
+        let mut request = Recipe::of_seed("story", 2, None).request();
+        request.recipe.keep(Condition::FormingCluster);
+        request.recipe.rules.known.insert(noise().id());
         let (merged, _) = run(request, |request| {
-            let is_twice = request.rehearsal.as_ref().is_some_and(|plan| plan.repeats_setup);
+            let is_twice = request.recipe.rehearsal.as_ref().is_some_and(|plan| plan.repeats_setup);
             result(request, [noise()].into_iter().chain(added.clone().filter(|_| is_twice)).collect())
         });
         assert_eq!(merged.controls.repeats_setup, Some(expected));
@@ -210,8 +210,9 @@ fn a_setup_is_unrepeatable_only_if_the_second_time_adds_a_failure() {
 #[test]
 fn a_repetition_that_ends_early_cures_nothing() {
     for ends_early in [false, true] {
-        let (merged, _) = run(RunRequest::new("story", 2, None), |request| {
-            let is_first = request.live_restarts == LiveRestarts::Never && request.rehearsal.is_none();
+        let (merged, _) = run(Recipe::of_seed("story", 2, None).request(), |request| {
+            let is_first =
+                request.attempt.live_restarts == LiveRestarts::Never && request.recipe.rehearsal.is_none();
             let mut run = result(request, Vec::from_iter(is_first.then(|| stall(Verdict::Liveness))));
             run.examination.suspicions.unrestarted.push("db".into());
             run.inconclusive = (ends_early && !is_first).then(|| "too many faults".into());

@@ -17,11 +17,16 @@ impl ObservedRun {
         prepare: &(dyn Fn(&mut Sim) + Sync),
     ) -> SeedRun {
         let story_of = &|request: &RunRequest| {
-            request.rehearsal.as_ref().and_then(|_| story_of(request)).unwrap_or_else(|| self.story.clone())
+            request
+                .recipe
+                .rehearsal
+                .as_ref()
+                .and_then(|_| story_of(request))
+                .unwrap_or_else(|| self.story.clone())
         };
         let attempt = &|story: &Story, request: &RunRequest| {
             run::prepared(story, request, |sim| {
-                if request.rehearsal.is_none() {
+                if request.recipe.rehearsal.is_none() {
                     prepare(sim)
                 }
             })
@@ -37,7 +42,8 @@ impl ObservedRun {
     ) -> RunResult {
         let SeedRun { request, result } = self.visit(story_of, &|_| observe_with(new_observer()));
         // Breakpoints and steps take any amount of CPU time.
-        self.request = RunRequest { timeout: None, ..request };
+        self.request = request;
+        self.request.limits.timeout = None;
         result
     }
 

@@ -27,7 +27,7 @@ use std::sync::{Arc, OnceLock};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use stormglass_harness::internal::confirm::own_command;
-use stormglass_harness::internal::{CommandError, CommandResult, RunRequest, RunResult};
+use stormglass_harness::internal::{CommandError, CommandResult, RunResult};
 use stormglass_sim::task;
 
 use super::{Request, refusal};
@@ -79,7 +79,8 @@ pub(crate) fn serve() -> CommandResult {
 }
 
 fn supervise(Request { run, memory }: Request) -> Result<RunResult, String> {
-    let request = RunRequest { memory: Some(memory), ..run.request.clone() };
+    let mut request = run.request.clone();
+    request.limits.memory = Some(memory);
     let story = story_file::story_of(&request)?;
     sandbox::protect_host().map_err(|error| error.to_string())?;
     let error = Arc::new(OnceLock::new());

@@ -10,7 +10,7 @@ use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::sweep::{SWEPT_KINDS, SiteTrial, SiteTrials, SweepExtent};
 use stormglass_harness::internal::{
-    Catalog, CommandResult, EarlyEnd, ExecCampaign, RunRequest, RunResult, failure_title, print_json, repeats,
+    Catalog, CommandResult, EarlyEnd, ExecCampaign, Recipe, RunResult, failure_title, print_json, repeats,
 };
 
 use super::Exec;
@@ -81,8 +81,8 @@ impl Exec {
         if self.check.is_some() {
             controls.extend([false, true].map(|has_succeeded| SweepRun::CheckFirst { has_succeeded }));
         }
-        let requests = controls.into_iter().map(|run| command.in_sweep(run).request(seed));
-        let runs = self.workers.pool().run_all(requests.collect::<Result<_, _>>()?)?;
+        let recipes = controls.into_iter().map(|run| command.in_sweep(run).recipe(seed));
+        let runs = self.workers.pool().run_all(recipes.collect::<Result<_, _>>()?)?;
         let passes = |index: usize| runs.get(index).is_some_and(|run| run.verdict == Verdict::Holds);
         let (whole, checks_unfinished, ignores_success) = (&runs[0], passes(1), passes(2));
         let has_passed_once =
@@ -138,9 +138,9 @@ impl Exec {
         groups: &mut Groups,
     ) -> CommandResult<()> {
         let Some((command, sites)) = self.survey(campaign, command, seed)? else { return Ok(()) };
-        let request = command.request(seed)?;
+        let recipe = command.recipe(seed)?;
         let (mut sample, mut failed) = (None, Vec::new());
-        let ran = campaign.sweep(&request, &sites, self.workers, &mut |index, trial, outcome, text| {
+        let ran = campaign.sweep(&recipe, &sites, self.workers, &mut |index, trial, outcome, text| {
             if sample.is_none() && outcome.digest.is_some() {
                 sample = Some((trial.overrides(), outcome.clone()));
             }
@@ -154,8 +154,7 @@ impl Exec {
         ran?;
         // The same trial must give the same run from the start as from a snapshot.
         if let Some((overrides, outcome)) = sample {
-            campaign.is_nondeterministic =
-                !repeats(self.workers, &RunRequest { overrides, ..request }, &outcome)?;
+            campaign.is_nondeterministic = !repeats(self.workers, &Recipe { overrides, ..recipe }, &outcome)?;
         }
         let mut unexpected = Vec::from_iter(groups.iter_mut().filter(|(_, group)| !group.is_known));
         unexpected.order_by_key(|(_, group)| group.earliest.0);

@@ -89,7 +89,7 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
         Some(_) => "no node fails, every client exits with 0, and their history passes its check",
         None => "no node fails, and every client exits with 0",
     };
-    let RunRequest { shows_logs, memory, .. } = *request;
+    let (shows_logs, memory) = (request.outputs.shows_logs, request.limits.memory);
     let project = project(setup);
     let run = move |stage: Stage| {
         stage.context().evidence.set_project(project.clone());

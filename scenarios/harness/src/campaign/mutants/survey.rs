@@ -4,7 +4,7 @@ use std::path::Path;
 
 use stormglass_sim::Schedule;
 
-use crate::campaign::{Pool, RunRequest};
+use crate::campaign::{Pool, Recipe, RunRequest};
 use crate::outcome::RunResult;
 use crate::support::{CommandError, from_bytes};
 
@@ -31,17 +31,17 @@ pub(crate) struct SurveyRun {
 /// If a run fails: then a failure would say nothing about a mutant.
 pub(crate) fn survey(
     pool: &mut Pool,
-    requests: Vec<RunRequest>,
+    recipes: Vec<Recipe>,
     on_run: &dyn Fn(),
 ) -> Result<Vec<SurveyRun>, CommandError> {
     let folder = tempfile::tempdir()?;
     let file = |tag: usize| folder.path().join(tag.to_string());
-    let mut runs = vec![None; requests.len()];
+    let mut runs = vec![None; recipes.len()];
     let mut first_error = None;
-    let requests = (0..).zip(requests).map(|(tag, request)| RunRequest {
-        reached: Some(file(tag)),
-        cpu_limit: Some(CPU_SECONDS),
-        ..request
+    let requests = (0..).zip(recipes).map(|(tag, recipe)| {
+        let mut request = recipe.request();
+        (request.outputs.reached, request.limits.cpu_limit) = (Some(file(tag)), Some(CPU_SECONDS));
+        request
     });
     pool.run_until(requests, &mut |request, outcome| {
         on_run();
@@ -63,7 +63,7 @@ fn read_run(request: &RunRequest, outcome: RunResult, file: &Path) -> Result<Sur
         let claim = outcome.violation().map_or("", |violation| violation.claim.as_str());
         return Err(CommandError::usage(format!(
             "{} fails without any mutant ({claim}); fix this first: `replay {}`",
-            request.story,
+            request.recipe.story,
             outcome.reference()
         )));
     }
@@ -71,5 +71,5 @@ fn read_run(request: &RunRequest, outcome: RunResult, file: &Path) -> Result<Sur
     std::fs::remove_file(file)?;
     let (cpu_ms, reached) = from_bytes(&text)?;
     let RunResult { story, seed, events, digest, .. } = outcome;
-    Ok(SurveyRun { story, seed, schedule: request.schedule, events, cpu_ms, digest, reached })
+    Ok(SurveyRun { story, seed, schedule: request.recipe.schedule, events, cpu_ms, digest, reached })
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_checker::Sort;
 
 use super::{Mutant, MutantResult, SavedResults, SurveyRun, UnnoticedRuns};
-use crate::campaign::{Pool, RunRequest};
+use crate::campaign::{Pool, Recipe, RunRequest};
 use crate::outcome::{RunResult, Verdict};
 use crate::support::CommandError;
 
@@ -68,7 +68,7 @@ pub(crate) fn trials(
         let (tag, trial) = waiting.borrow_mut().pop_front()?;
         let request = trial.request(survey, mutants[tag].number);
         running.borrow_mut().insert(tag, trial);
-        Some(RunRequest { tag, ..request })
+        Some(request.tagged(tag))
     };
     pool.drive(&mut next, &mut |request, outcome| {
         let Some(mut trial) = running.borrow_mut().remove(&request.tag) else { return };
@@ -92,12 +92,10 @@ pub(crate) fn trials(
 impl MutantTrial {
     fn request(&self, survey: &[SurveyRun], mutant: u32) -> RunRequest {
         let original = &survey[self.plan[self.so_far.runs]];
-        RunRequest {
-            mutant: Some(mutant),
-            max_events: Some(MAX_SLOWDOWN * original.events + EXTRA_EVENTS),
-            cpu_limit: Some((MAX_SLOWDOWN * original.cpu_ms).div_ceil(1000).max(MIN_CPU_SECONDS)),
-            ..RunRequest::new(&original.story, original.seed, None).under(original.schedule)
-        }
+        let recipe = Recipe::of_seed(&original.story, original.seed, None).under(original.schedule);
+        let mut request = Recipe { mutant: Some(mutant), ..recipe }.request();
+        request.limits.cpu_limit = Some((MAX_SLOWDOWN * original.cpu_ms).div_ceil(1000).max(MIN_CPU_SECONDS));
+        request.within_events(Some(MAX_SLOWDOWN * original.events + EXTRA_EVENTS))
     }
 
     /// Records the outcome of the latest run. Returns the result once it is known.

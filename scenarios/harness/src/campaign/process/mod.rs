@@ -183,7 +183,8 @@ impl WorkerProcess {
         if self.requests.is_empty() {
             self.clock = WorkerClock::default();
         }
-        let describe = |error| io::Error::other(format!("{}:{}: {error}", request.story, request.seed));
+        let describe =
+            |error| io::Error::other(format!("{}:{}: {error}", request.recipe.story, request.recipe.seed));
         let line = serde_json::to_string(&request).map_err(describe)?;
         self.requests.push_back(request);
         if let Some(stdin) = &mut self.stdin

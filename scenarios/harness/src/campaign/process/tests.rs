@@ -4,6 +4,7 @@ use std::process::Command;
 
 use super::*;
 use crate::outcome::{Verdict, Violation};
+use crate::run::Recipe;
 
 /// Returns the witness of the second of two runs, after these events and the end of the process.
 fn witness(events: Vec<WorkerEvent>) -> String {
@@ -14,7 +15,7 @@ fn witness(events: Vec<WorkerEvent>) -> String {
         costs: Default::default(),
         child,
         stdin: None,
-        requests: [1, 2].map(|seed| RunRequest::new("some/story", seed, None)).into(),
+        requests: [1, 2].map(|seed| Recipe::of_seed("some/story", seed, None).request()).into(),
         answered: 0,
         clock: WorkerClock::default(),
         ready: true,
@@ -40,7 +41,8 @@ fn witness(events: Vec<WorkerEvent>) -> String {
 #[test]
 fn the_last_output_is_of_the_run_that_ended_the_process() {
     let answer = || {
-        let holds = RunRequest::new("some/story", 1, None).lost(Verdict::Holds, Violation::new("", "", ""));
+        let holds =
+            Recipe::of_seed("some/story", 1, None).request().lost(Verdict::Holds, Violation::new("", "", ""));
         WorkerEvent::Stdout(0, format!("{MARK}{}", serde_json::to_string(&(0.1, holds)).unwrap()))
     };
     let error = |text: &str| WorkerEvent::Stderr(0, text.into());

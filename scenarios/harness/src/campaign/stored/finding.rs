@@ -1,16 +1,16 @@
-//! The public view of a finding, and the migration of findings in earlier formats.
+//! The JSON of a finding, its public view, and the migration of findings in earlier formats.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use stormglass_sim::Schedule;
 use stormglass_sim::chance::Overrides;
 
 use super::{FINDING_FORMAT, Outcome};
-use crate::campaign::{self, RunRequest, build, write_atomically};
+use crate::campaign::{self, Recipe, SavedRun, build, write_atomically};
 use crate::faults::Script;
-use crate::outcome::is_default;
+use crate::outcome::{RunResult, is_default};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -69,15 +69,15 @@ impl Finding {
     /// name. The hash is of the overrides and of the cut-off time, if the run has any, since they make it
     /// another run of the seed.
     pub fn file_name(&self) -> String {
-        let request = RunRequest::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule);
-        campaign::file_name(&request, &self.overrides, self.until_ns)
+        let recipe = Recipe::of_seed(&self.story, self.seed, self.bug.as_deref()).under(self.schedule);
+        campaign::file_name(&Recipe { overrides: self.overrides.clone(), until_ns: self.until_ns, ..recipe })
     }
 
     /// Writes the finding into `folder`, which is created if it does not exist. If the usual name is taken by the
     /// finding of another failure, the id of this one is added to it.
     pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
         let text = crate::support::pretty(self)?;
-        let saved: campaign::SavedRun = serde_json::from_str(&text)?;
+        let saved: SavedRun = serde_json::from_str(&text)?;
         let ids = saved.expected.as_ref().map(campaign::ids_of).unwrap_or_default();
         let path = campaign::free_path(folder.join(self.file_name()), &ids);
         write_atomically(&path, text.as_bytes())?;
@@ -90,30 +90,103 @@ impl Finding {
     }
 }
 
-impl campaign::SavedRun {
-    /// Translates what only earlier formats have, in the request that replays this run.
-    pub(crate) fn migrate(&self, request: &mut RunRequest) {
+/// A [`SavedRun`] in its file. The rules, the controls and the lineage of its recipe are stored within `expected`.
+#[derive(Serialize, Deserialize)]
+struct FindingJson {
+    format: u32,
+    stormglass: String,
+    story: String,
+    seed: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    bug: Option<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    schedule: Schedule,
+    #[serde(default)]
+    overrides: Overrides,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    until_ns: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    signature: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    summary: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    expected: Option<RunResult>,
+}
+
+impl Serialize for SavedRun {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let SavedRun { format, stormglass, recipe, signature, summary, expected } = self.clone();
+        let Recipe { story, seed, bug, schedule, overrides, until_ns, rules, inherited, controls, .. } =
+            recipe;
+        let controls = controls.unwrap_or_default();
+        let expected = expected.map(|run| RunResult { rules, lineage: inherited, controls, ..run });
+        FindingJson {
+            format,
+            stormglass,
+            story,
+            seed,
+            bug,
+            schedule,
+            overrides,
+            until_ns,
+            signature,
+            summary,
+            expected,
+        }
+        .serialize(to)
+    }
+}
+
+impl<'de> Deserialize<'de> for SavedRun {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<SavedRun, D::Error> {
+        let json = FindingJson::deserialize(from)?;
+        let FindingJson {
+            format,
+            stormglass,
+            seed,
+            schedule,
+            overrides,
+            until_ns,
+            signature,
+            summary,
+            expected,
+            ..
+        } = json;
+        let mut recipe = Recipe::of_seed(&json.story, seed, json.bug.as_deref());
+        if let Some(run) = &expected {
+            recipe = recipe.repeating(run);
+        }
+        let recipe = Recipe { seed, schedule, overrides, until_ns, ..recipe };
+        Ok(SavedRun { format, stormglass, recipe, signature, summary, expected })
+    }
+}
+
+impl SavedRun {
+    /// Returns the recipe, in which all that only earlier formats have is translated.
+    pub(crate) fn migrated(&self) -> Recipe {
+        let mut recipe = self.recipe.clone();
         // Format 6 stores the faults that took effect. Later formats store scripts, the planners' decisions.
         if let Some(run) = &self.expected
             && run.scripts.is_empty()
             && !run.steps.is_empty()
         {
-            *request = request.clone().with_steps(run.steps.clone());
+            recipe = recipe.with_steps(run.steps.clone());
         }
         // Up to format 9, a script may crash servers at random syncs. The faults that took effect say at which.
         if let Some(run) = &self.expected
-            && request.rules.scripts.iter().any(Script::samples_syncs)
+            && recipe.rules.scripts.iter().any(Script::samples_syncs)
         {
-            request.rules.scripts.iter_mut().for_each(Script::remove_crash_points);
+            recipe.rules.scripts.iter_mut().for_each(Script::remove_crash_points);
             let mut steps = run.steps.clone();
             steps.iter_mut().for_each(|step| step.is_at_crash_point = false);
-            *request = request.clone().with_steps(steps);
+            recipe = recipe.with_steps(steps);
         }
         // Up to format 5, these made-up streams marked a finding that was shrunk from one of an earlier format.
         for marker in ["before format 5", "interleaved starts", "shared start"] {
-            request.overrides.calm_streams.remove(marker);
+            recipe.overrides.calm_streams.remove(marker);
         }
-        request.rules.format = None;
+        recipe.rules.format = None;
+        recipe
     }
 }
 
@@ -142,7 +215,7 @@ mod tests {
         finding.format = 5;
         finding.overrides.calm("before format 5");
         finding.overrides.calm("interleaved starts");
-        let request = campaign::SavedRun::load(&finding.save(folder.path()).unwrap()).unwrap().request();
-        assert_eq!(request.overrides, Overrides::default());
+        let recipe = SavedRun::load(&finding.save(folder.path()).unwrap()).unwrap().replay();
+        assert_eq!(recipe.overrides, Overrides::default());
     }
 }

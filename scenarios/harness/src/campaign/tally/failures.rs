@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
 use super::{StoryTally, add_counts, read_counts};
-use crate::campaign::{FailureRate, KnownFailures, RunRequest};
+use crate::campaign::{FailureRate, KnownFailures, Recipe};
 use crate::outcome::{Failure, RunFeature, RunResult};
 
 /// The number of seeds that are listed for one failure.
@@ -124,7 +124,7 @@ impl StoryTally {
         let Some(others) = outcome.failures.len().checked_sub(1) else { return update };
         let RunResult { seed, schedule, events, .. } = *outcome;
         let file =
-            file.map_or_else(|| RunRequest::of(outcome).name() + ".json", |name| name.display().to_string());
+            file.map_or_else(|| Recipe::of(outcome).name() + ".json", |name| name.display().to_string());
         let sample = SavedSample { others, faults: outcome.tested.faults.values().sum(), events, seed, file };
         let this_run = FailureGroup {
             count: 1,

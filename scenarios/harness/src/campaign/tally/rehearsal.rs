@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::campaign::{KnownFailures, RunRequest, StoryTally};
+use crate::campaign::{KnownFailures, Recipe, StoryTally};
 use crate::outcome::{Remark, RunResult, StoryKind, Verdict};
 use crate::runner::REHEARSAL_SEED;
 use crate::story::Story;
@@ -37,10 +37,10 @@ pub(crate) fn is_possible(story: &Story) -> bool {
     matches!(story.profile(), StoryKind::StoryFile | StoryKind::Linked)
 }
 
-/// Returns the request for a story's rehearsal, without a planted bug and with the story's known failures.
-pub(crate) fn request(story: &Story) -> RunRequest {
+/// Returns the recipe for a story's rehearsal, without a planted bug and with the story's known failures.
+pub(crate) fn recipe(story: &Story) -> Recipe {
     let rules = KnownFailures::default().with_those_of(story).rules(story.name());
-    RunRequest { rules, ..RunRequest::new(story.name(), REHEARSAL_SEED, None) }.into_rehearsal()
+    Recipe { rules, ..Recipe::of_seed(story.name(), REHEARSAL_SEED, None) }.into_rehearsal()
 }
 
 impl RehearsalSummary {

@@ -49,8 +49,7 @@ pub(crate) fn measure_recorded(
         // Thousands of further runs are worth their time only if this build still has the failure.
         let is_rare = rate.is_vague()
             && !rate.is_unmeasured()
-            && (pool.run_all(vec![original.request()])?.iter())
-                .any(|replay| original.recurs_in(replay, Tolerance::OtherBuild));
+            && original.recurs_in(&pool.run(original.replay())?, Tolerance::OtherBuild);
         if is_rare { measure_if_rare(&original, rate, pool, clock.left(time)) } else { Ok(rate) }
     })?;
     measured.map(Some)

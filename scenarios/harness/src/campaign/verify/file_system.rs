@@ -51,9 +51,7 @@ impl OnExt4 {
         };
         let mut finding = finding.clone();
         // Similar runs inherit the options of the finding's run.
-        if let Some(run) = &mut finding.expected {
-            run.rules.forces_ext4 = true;
-        }
+        finding.recipe.rules.forces_ext4 = true;
         // If the failure rate under the other model is unknown, passing runs decide nothing.
         let needed = rate.needed_tries();
         let goal = needed.unwrap_or(0).max(MIN_TRIES);
@@ -62,13 +60,20 @@ impl OnExt4 {
         // Allow twice the needed runs, since some neither pass nor have this failure.
         let max_tries = 2 * goal;
         let time = time.map(|amount| amount.min(MAX_TIME));
-        try_until(&finding, SimilarRuns::nth, &mut workers.one(), 0..max_tries, time, &mut |_, outcome| {
-            fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
-                && outcome.tested.file_system().filter(allows_more).is_none();
-            let has_tested_something = outcome.tested.nothing.is_empty();
-            passed += u64::from(outcome.verdict == Verdict::Holds && has_tested_something);
-            fails || passed >= goal
-        })?;
+        try_until(
+            &finding,
+            SimilarRuns::nth,
+            &mut workers.one(),
+            0..max_tries,
+            time,
+            &mut |_, _, outcome| {
+                fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
+                    && outcome.tested.file_system().filter(allows_more).is_none();
+                let has_tested_something = outcome.tested.nothing.is_empty();
+                passed += u64::from(outcome.verdict == Verdict::Holds && has_tested_something);
+                fails || passed >= goal
+            },
+        )?;
         if fails {
             return Ok(Some(OnExt4::Fails));
         }

@@ -27,7 +27,7 @@ pub(crate) use self::record::FixRecord;
 pub(crate) use self::saved::measure_rare_finding;
 pub(crate) use self::similar_runs::SimilarRuns;
 use super::reproduction::Reproduction;
-use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
+use super::{BudgetClock, Pool, Recipe, SavedRun, TimeBudget};
 use crate::outcome::{Failure, RunResult, StoryKind, Tolerance, Verdict};
 use crate::support::{CommandError, Stopwatch, aims_at_site, shell_word};
 pub(crate) use file_system::OnExt4;
@@ -233,7 +233,7 @@ fn measure_if_rare(
 
 fn is_trial_of_sweep(finding: &SavedRun) -> bool {
     finding.expected.as_ref().is_some_and(|run| run.profile == StoryKind::Command)
-        && aims_at_site(&finding.overrides)
+        && aims_at_site(&finding.recipe.overrides)
 }
 
 /// Adds tries to `baseline`, until it has `enough_failures` or `max_tries`.
@@ -259,7 +259,7 @@ fn measure_further(
     let is_own =
         |failure: &Failure| own_failures.iter().any(|own| own.recurs_as(failure, Tolerance::OtherBuild));
     let mut new_in_a_row = 0;
-    try_until(finding, SimilarRuns::nth, pool, baseline.tries..max_tries, time, &mut |_, outcome| {
+    try_until(finding, SimilarRuns::nth, pool, baseline.tries..max_tries, time, &mut |_, _, outcome| {
         baseline.tries += 1;
         baseline.failed += u64::from(finding.recurs_in(&outcome, Tolerance::OtherBuild));
         let others =
@@ -292,8 +292,8 @@ pub(crate) fn verify_kept(
     let (count, passed) = record.progress(&baseline);
     let mut runs = VerificationRuns { count, passed, ..VerificationRuns::default() };
     let indices = count..count.saturating_add(goal.max(BLIND_TRIES).saturating_mul(MAX_WASTE));
-    try_until(finding, SimilarRuns::nth, pool, indices, FINDING_BUDGET, &mut |request, outcome| {
-        runs.add(finding, &baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+    try_until(finding, SimilarRuns::nth, pool, indices, FINDING_BUDGET, &mut |index, recipe, outcome| {
+        runs.add(finding, &baseline, SimilarRuns::is_plain(index), recipe, outcome);
         progress(runs.progress(goal));
         runs.is_enough(goal)
     })?;
@@ -335,8 +335,8 @@ pub(crate) fn verify(
     };
     let mut saved = Stopwatch::start();
     let indices = count..count.saturating_add(goal.saturating_mul(MAX_WASTE));
-    try_until(finding, SimilarRuns::nth, pool, indices, time, &mut |request, outcome| {
-        runs.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+    try_until(finding, SimilarRuns::nth, pool, indices, time, &mut |index, recipe, outcome| {
+        runs.add(finding, baseline, SimilarRuns::is_plain(index), recipe, outcome);
         if saved.elapsed() >= SAVE_INTERVAL {
             save(&runs);
             saved = Stopwatch::start();
@@ -369,8 +369,8 @@ impl FixStatus {
         let missing = ENOUGH_SEEDS.saturating_sub(coverage.plain_seeds);
         let mut runs = VerificationRuns { count: passed, coverage, ..VerificationRuns::default() };
         let is_plain = true;
-        try_until(finding, SimilarRuns::plain, pool, 0..missing, time, &mut |request, outcome| {
-            runs.add(finding, &baseline, is_plain, request, outcome);
+        try_until(finding, SimilarRuns::plain, pool, 0..missing, time, &mut |_, recipe, outcome| {
+            runs.add(finding, &baseline, is_plain, recipe, outcome);
             progress(format!("the runs have passed, and so have {} plain seeds", runs.coverage.plain_seeds));
             runs.same_failure.is_some()
         })?;
@@ -396,7 +396,7 @@ impl VerificationRuns {
         finding: &SavedRun,
         baseline: &Reproduction,
         is_plain: bool,
-        request: RunRequest,
+        recipe: &Recipe,
         outcome: RunResult,
     ) {
         self.count += 1;
@@ -420,9 +420,9 @@ impl VerificationRuns {
         // Compare a new failure more loosely: a program that failed silently may print an error since the edit.
         let tolerance = if has_new { Tolerance::EditedProgram } else { Tolerance::OtherBuild };
         if finding.recurs_in(&outcome, tolerance) {
-            self.same_failure = Some(Box::new(SavedRun::new(outcome, request.overrides)));
+            self.same_failure = Some(Box::new(SavedRun::new(recipe, outcome)));
         } else if has_new {
-            self.new_failure.get_or_insert_with(|| Box::new(SavedRun::new(outcome, request.overrides)));
+            self.new_failure.get_or_insert_with(|| Box::new(SavedRun::new(recipe, outcome)));
         } else if has_passed {
             self.passed += 1;
             self.coverage.add(finding, &outcome, is_plain);
@@ -452,32 +452,32 @@ impl VerificationRuns {
 }
 
 /// Makes the runs that `nth` derives from `finding` until a limit is reached, or `visit` returns `true`. It receives
-/// the runs in index order, so the result does not depend on the number of workers.
+/// the runs with their indices and in that order, so the result does not depend on the number of workers.
 fn try_until(
     finding: &SavedRun,
-    nth: fn(&SimilarRuns, usize) -> RunRequest,
+    nth: fn(&SimilarRuns, usize) -> Recipe,
     pool: &mut Pool,
     indices: Range<u64>,
     time: TimeBudget,
-    visit: &mut dyn FnMut(RunRequest, RunResult) -> bool,
+    visit: &mut dyn FnMut(usize, &Recipe, RunResult) -> bool,
 ) -> Result<(), CommandError> {
     if indices.is_empty() || time.amount().is_zero() {
         return Ok(());
     }
     let clock = BudgetClock::start(pool);
-    let (_, decisions) = pool.record(finding.request())?;
+    let (_, decisions) = pool.record(finding.replay())?;
     let steps = finding.expected.as_ref().map(|run| run.steps.clone()).unwrap_or_default();
-    let similar = SimilarRuns::new(finding.request(), &decisions, steps);
+    let similar = SimilarRuns::new(finding.replay(), &decisions, steps);
     let [first, end] = [indices.start, indices.end].map(|index| usize::try_from(index).unwrap_or(usize::MAX));
-    let requests = (first..end).take_while(|_| clock.is_within(time)).map(|index| nth(&similar, index));
+    let recipes = (first..end).take_while(|_| clock.is_within(time)).map(|index| nth(&similar, index));
     let mut waiting = BTreeMap::new();
     let mut visited = first;
     let mut is_over = false;
-    pool.run_until(requests, &mut |request, outcome| {
+    pool.run_until(recipes, &mut |request, outcome| {
         // The pool tags the requests from zero.
         waiting.insert(first + request.tag, outcome);
         while !is_over && let Some(outcome) = waiting.remove(&visited) {
-            is_over = visit(nth(&similar, visited), outcome);
+            is_over = visit(visited, &nth(&similar, visited), outcome);
             visited += 1;
         }
         is_over

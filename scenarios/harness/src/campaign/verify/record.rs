@@ -80,7 +80,7 @@ impl FixRecord {
         }
         let programs = match finding.profile() {
             StoryKind::Linked => Some(String::new()),
-            _ => stories.common_hash(std::slice::from_ref(&finding.story)),
+            _ => stories.common_hash(std::slice::from_ref(&finding.recipe.story)),
         };
         let program = programs.map(|programs| hash_text([build(), &programs].concat().as_bytes()));
         Self { path, stored, is_edited: !finding.is_of_this_program(), program }

@@ -2,7 +2,7 @@
 
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
-use crate::campaign::{RunRequest, seed_of};
+use crate::campaign::{Recipe, seed_of};
 use crate::faults::AppliedFault;
 use crate::faults::plan::repeat::TimeStretch;
 use crate::outcome::RunOptions;
@@ -59,31 +59,30 @@ impl KeptDecisions {
 /// may hit a different node than it did in the finding.
 pub(crate) struct SimilarRuns {
     /// The finding's run, with an override for each decision that a generated run may copy.
-    request: RunRequest,
+    recipe: Recipe,
     /// The faults that took effect in the finding. Empty if it used no fault strategy or has an earlier format.
     steps: Vec<AppliedFault>,
 }
 
 impl SimilarRuns {
     /// Creates the generator from a finding's run and the `decisions` recorded while replaying it.
-    pub(crate) fn new(mut request: RunRequest, decisions: &[Decision], mut steps: Vec<AppliedFault>) -> Self {
+    pub(crate) fn new(mut recipe: Recipe, decisions: &[Decision], mut steps: Vec<AppliedFault>) -> Self {
         steps.retain(|step| !step.is_at_crash_point);
         for decision in decisions {
             // A stream that is calm as a whole needs no overrides of single decisions.
-            if KeptDecisions::Everything.copies(&decision.stream)
-                && !request.overrides.calms(&decision.stream)
+            if KeptDecisions::Everything.copies(&decision.stream) && !recipe.overrides.calms(&decision.stream)
             {
-                request.overrides.set(decision.stream.clone(), decision.index, decision.value);
+                recipe.overrides.set(decision.stream.clone(), decision.index, decision.value);
             }
         }
-        Self { request, steps }
+        Self { recipe, steps }
     }
 
-    /// Generates the similar run number `index`, and sets its tag to `index`. The run does not stop
+    /// Generates the similar run number `index`. The run does not stop
     /// at the finding's end time, since the failure may occur later.
-    pub(super) fn nth(&self, index: usize) -> RunRequest {
+    pub(super) fn nth(&self, index: usize) -> Recipe {
         let keeps = TURNS[index % TURNS.len()];
-        let mut request = self.keeping(keeps, index);
+        let mut recipe = self.keeping(keeps, index);
         if keeps.has_shrunk_faults() && !self.steps.is_empty() {
             // Each round of `TURNS` has two such runs. They take turns to have longer faults.
             let round = index / TURNS.len();
@@ -91,17 +90,17 @@ impl SimilarRuns {
                 if round.is_multiple_of(2) { KeptDecisions::Faults } else { KeptDecisions::Everything };
             let is_stretched = keeps == stretched;
             let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
-            request = request.with_steps(self.steps.clone());
+            recipe = recipe.with_steps(self.steps.clone());
             if is_stretched {
                 // Undo any shortening of the storm, to make room for the longer faults.
-                for script in request.rules.scripts.iter_mut() {
+                for script in recipe.rules.scripts.iter_mut() {
                     script.restore_length();
                 }
             }
             // `per_mille` says how far the faults move towards the beginning of the storm.
-            request.rules.stretch = Some(TimeStretch { factor, per_mille: self.draw("shift", index) % 1000 });
+            recipe.rules.stretch = Some(TimeStretch { factor, per_mille: self.draw("shift", index) % 1000 });
         }
-        request
+        recipe
     }
 
     /// Returns whether the similar run number `index` is a plain seed, which copies no decisions from the finding.
@@ -110,23 +109,23 @@ impl SimilarRuns {
     }
 
     /// Returns a plain seed that differs from those of the similar runs.
-    pub(crate) fn plain(&self, index: usize) -> RunRequest {
+    pub(crate) fn plain(&self, index: usize) -> Recipe {
         let seed = self.draw("plain seed", index) % SEED_BOUND;
-        RunRequest { seed, ..self.keeping(KeptDecisions::Nothing, index) }
+        Recipe { seed, ..self.keeping(KeptDecisions::Nothing, index) }
     }
 
     /// Returns a run with the finding's faults and settings, and a new seed that is derived from `index`.
-    pub(crate) fn with_other_seed(&self, index: usize) -> RunRequest {
+    pub(crate) fn with_other_seed(&self, index: usize) -> Recipe {
         self.keeping(KeptDecisions::Faults, index)
     }
 
     fn draw(&self, purpose: &str, index: usize) -> u64 {
-        seed_of(&format!("{purpose} of try {index} around {}", self.request.seed))
+        seed_of(&format!("{purpose} of try {index} around {}", self.recipe.seed))
     }
 
     /// Returns a run with a new seed, and only those of the finding's overrides and options that `keeps` selects.
-    fn keeping(&self, keeps: KeptDecisions, index: usize) -> RunRequest {
-        let RunRequest { story, bug, schedule, overrides: all, rules, .. } = &self.request;
+    fn keeping(&self, keeps: KeptDecisions, index: usize) -> Recipe {
+        let Recipe { story, bug, schedule, overrides: all, rules, .. } = &self.recipe;
         let mut overrides = Overrides { redraws: Vec::new(), ..all.clone() };
         overrides.calm_streams.retain(|stream| keeps.copies(stream));
         overrides.points.retain(|stream, _| keeps.copies(stream));
@@ -140,8 +139,8 @@ impl SimilarRuns {
             rules.settings.kept.clear();
         }
         let seed = self.draw("seed", index) % SEED_BOUND;
-        let plain = RunRequest::new(story, seed, bug.as_deref()).under(*schedule);
-        RunRequest { overrides, rules, tag: index, ..plain }
+        let plain = Recipe::of_seed(story, seed, bug.as_deref()).under(*schedule);
+        Recipe { overrides, rules, ..plain }
     }
 }
 
@@ -151,18 +150,17 @@ mod tests {
 
     #[test]
     fn tries_have_new_seeds_and_keep_the_faults_the_plan_or_nothing() {
-        let mut request = RunRequest::new("s", 1, None);
-        request.rules.known.insert("0123456789".into());
+        let mut recipe = Recipe::of_seed("s", 1, None);
+        recipe.rules.known.insert("0123456789".into());
         let streams = ["weather/crashes/happens", "weather/episodes", "db/disk"];
         for stream in streams.iter() {
-            request.overrides.set(*stream, 0, 1);
+            recipe.overrides.set(*stream, 0, 1);
         }
-        let similar = SimilarRuns::new(request.clone(), &[], Vec::new());
+        let similar = SimilarRuns::new(recipe.clone(), &[], Vec::new());
         let tries: Vec<_> = (0..8).map(|index| similar.nth(index)).collect();
-        let keeping = |stream: &str| {
-            tries.iter().filter(|request| request.overrides.points.contains_key(stream)).count()
-        };
+        let keeping =
+            |stream: &str| tries.iter().filter(|recipe| recipe.overrides.points.contains_key(stream)).count();
         assert_eq!(streams.map(keeping), [4, 6, 0]);
-        assert!(tries.iter().all(|run| run.seed != request.seed && run.rules == request.rules));
+        assert!(tries.iter().all(|run| run.seed != recipe.seed && run.rules == recipe.rules));
     }
 }

@@ -16,7 +16,7 @@ use serde::Serialize;
 use stormglass_sim::chance::{Decision, Overrides, Redraw};
 
 use super::shrink::{ShrinkGoal, event_limit};
-use crate::campaign::{Pool, RunRequest, Workers};
+use crate::campaign::{Pool, Recipe, Workers};
 use crate::outcome::{RunResult, Verdict};
 use crate::support::CommandError;
 pub(crate) use plot::plot;
@@ -78,22 +78,21 @@ pub struct Explanation {
     pub(crate) holding: Option<Overrides>,
 }
 
-/// Explains the failing run `request`. Calls `progress` with the number of runs so far.
+/// Explains the failing run `recipe`. Calls `progress` with the number of runs so far.
 ///
 /// It records the run, estimates the probability at evenly spaced moments, and bisects the steepest rise.
 ///
 /// # Errors
 /// If the run does not fail or makes no decisions, or a worker cannot be started.
 pub(crate) fn explain(
-    request: RunRequest,
+    recipe: Recipe,
     budget: &ExplainBudget,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Explanation, CommandError> {
     let mut pool = budget.workers.pool();
     let trace = tempfile::NamedTempFile::new()?.into_temp_path();
-    let request = without_cut_off(&mut pool, request)?;
-    let traced = RunRequest { trace: Some(trace.to_path_buf()), ..request.clone() };
-    let (outcome, decisions) = pool.record(traced)?;
+    let recipe = without_cut_off(&mut pool, recipe)?;
+    let (outcome, decisions) = pool.record(recipe.clone().request().traced_to(trace.to_path_buf()))?;
     let lines = std::fs::read_to_string(&trace).unwrap_or_default();
     // The failure that a continuation must have to count as failed.
     let failure = ShrinkGoal::of(&outcome)?;
@@ -105,11 +104,11 @@ pub(crate) fn explain(
         )));
     }
     let trace = NumberedEvents::read(&lines);
-    let request = RunRequest { max_events: event_limit(&outcome), ..request };
+    let max_events = event_limit(&outcome);
     let times = times(&decisions, &trace);
     let moments = grid(&times, outcome.at_ns, budget.moments);
     let mut estimator =
-        Estimator { pool, request, failure, times, runs: 1, progress, passing: BTreeMap::new() };
+        Estimator { pool, recipe, max_events, failure, times, runs: 1, progress, passing: BTreeMap::new() };
     let estimates = moments.into_iter().map(|kept| estimator.estimate(kept, budget.futures));
     let curve = estimates.collect::<Result<Vec<_>, _>>()?;
     let neighbours = curve.windows(2).map(|pair| [pair[0], pair[1]]);
@@ -125,13 +124,13 @@ pub(crate) fn explain(
 }
 
 /// Removes the run's cut-off time if it fails the same way without one, since a continuation may take longer to fail.
-fn without_cut_off(pool: &mut Pool, request: RunRequest) -> Result<RunRequest, CommandError> {
-    if request.until_ns.is_none() {
-        return Ok(request);
+fn without_cut_off(pool: &mut Pool, recipe: Recipe) -> Result<Recipe, CommandError> {
+    if recipe.until_ns.is_none() {
+        return Ok(recipe);
     }
-    let whole = RunRequest { until_ns: None, ..request.clone() };
-    let outcomes = pool.run_all(vec![request.clone(), whole.clone()])?;
-    Ok(if ShrinkGoal::of(&outcomes[0])?.matches(&outcomes[1]) { whole } else { request })
+    let whole = Recipe { until_ns: None, ..recipe.clone() };
+    let outcomes = pool.run_all(vec![recipe.clone(), whole.clone()])?;
+    Ok(if ShrinkGoal::of(&outcomes[0])?.matches(&outcomes[1]) { whole } else { recipe })
 }
 
 fn rise([before, after]: MomentPair) -> f64 {
@@ -163,7 +162,8 @@ fn grid(times: &[u64], end: u64, moments: u64) -> Vec<u64> {
 
 struct Estimator<'a> {
     pool: Pool,
-    request: RunRequest,
+    recipe: Recipe,
+    max_events: Option<u64>,
     failure: ShrinkGoal,
     times: Vec<u64>,
     runs: u64,
@@ -192,16 +192,19 @@ impl Estimator<'_> {
     /// Estimates the probability of the failure after `kept` decisions, from `futures` continuations.
     fn estimate(&mut self, kept: u64, futures: u64) -> Result<FailureEstimate, CommandError> {
         let continuation = |salt| {
-            let mut overrides = self.request.overrides.clone();
+            let mut overrides = self.recipe.overrides.clone();
             overrides.redraws.retain(|redraw| redraw.after < kept);
             overrides.redraws.push(Redraw { after: kept, salt });
-            // `may_branch` lets these similar runs continue from a snapshot, which saves time.
-            RunRequest { overrides, may_branch: true, ..self.request.clone() }
+            // These similar runs may continue from a snapshot, which saves time.
+            Recipe { overrides, ..self.recipe.clone() }
+                .request()
+                .branching(true)
+                .within_events(self.max_events)
         };
         let requests: Vec<_> = (0..futures).map(continuation).collect();
         let outcomes = self.pool.run_all(requests.clone())?;
         if let Some(index) = outcomes.iter().position(|outcome| outcome.verdict == Verdict::Holds) {
-            self.passing.insert(kept, requests[index].overrides.clone());
+            self.passing.insert(kept, requests[index].recipe.overrides.clone());
         }
         let failed = outcomes.iter().filter(|outcome| self.failure.matches(outcome)).count() as u64;
         let at_ns = kept.checked_sub(1).map_or(0, |last| self.times[last as usize]);

@@ -5,7 +5,7 @@ use stormglass_sim::chance::{Decision, Overrides};
 use super::goal::ShrinkGoal;
 use super::{ExhaustedBudget, SaveSmaller, ShrinkBudget};
 use crate::campaign::batch::read_decisions;
-use crate::campaign::{BudgetClock, Pool, Reproduction, RunRequest, SavedRun, TimeBudget, measure};
+use crate::campaign::{BudgetClock, Pool, Recipe, Reproduction, RunRequest, SavedRun, TimeBudget, measure};
 use crate::outcome::{RunOrigin, RunResult, StoryKind, Verdict, Violation};
 use crate::run::MAX_EVENTS;
 use crate::support::{CommandError, LIKELY_CAUSE};
@@ -25,18 +25,18 @@ pub(super) const WHOLE_BUDGET: f64 = 1.0;
 /// The index of the first candidate that qualifies, if any does.
 pub(super) type FoundIndex = Result<Option<usize>, CommandError>;
 
-/// Runs the candidates of a search, within its budget. Most are the base request with other overrides.
+/// Runs the candidates of a search, within its budget. Most are the base recipe with other overrides.
 pub(super) trait Candidates {
     /// Returns the run of which the candidates are variations.
-    fn base_request(&mut self) -> &mut RunRequest;
+    fn base_recipe(&mut self) -> &mut Recipe;
 
     fn goal(&self) -> ShrinkGoal;
 
-    /// Runs requests in order, and passes each run with a safety violation or the original failure to `accepts`.
+    /// Runs recipes in order, and passes each run with a safety violation or the original failure to `accepts`.
     /// Returns the index of the first accepted run. Stops when `spent` reaches `deadline`, a fraction of the budget.
     fn first_accepted(
         &mut self,
-        requests: &[RunRequest],
+        recipes: &[Recipe],
         deadline: f64,
         accepts: &mut dyn FnMut(RecordedRun) -> bool,
     ) -> FoundIndex;
@@ -85,9 +85,11 @@ pub(super) struct WorkerCandidates<'a> {
     /// The lineage of every smaller run.
     lineage: RunOrigin,
     pub(super) profile: StoryKind,
-    base: RunRequest,
+    base: Recipe,
     /// The limit on the events of a candidate, which is computed from the failing run.
     max_events: Option<u64>,
+    /// The limit for variations of `base`, which a pass may lower.
+    current_max_events: Option<u64>,
     /// The limit on the virtual time of a candidate, in nanoseconds.
     max_ns: u64,
     goal: ShrinkGoal,
@@ -120,7 +122,8 @@ fn has_large_storm(outcome: &RunResult) -> bool {
 /// A run with its decisions.
 #[derive(Clone)]
 pub(super) struct RecordedRun {
-    pub(super) request: RunRequest,
+    pub(super) recipe: Recipe,
+    pub(super) max_events: Option<u64>,
     pub(super) outcome: RunResult,
     pub(super) decisions: Vec<Decision>,
 }
@@ -128,14 +131,14 @@ pub(super) struct RecordedRun {
 impl RecordedRun {
     fn make(pool: &mut Pool, request: RunRequest) -> Result<Self, CommandError> {
         let (outcome, decisions) = pool.record(request.clone())?;
-        Ok(Self { request, outcome, decisions })
+        Ok(Self { recipe: request.recipe, max_events: request.limits.max_events, outcome, decisions })
     }
 }
 
 impl<'a> WorkerCandidates<'a> {
-    /// Runs the original request. Returns an error if it does not fail.
+    /// Runs the original recipe. Returns an error if it does not fail.
     pub(super) fn new(
-        mut request: RunRequest,
+        recipe: Recipe,
         ids: &[String],
         limits: &ShrinkBudget,
         save: SaveSmaller<'a>,
@@ -143,18 +146,19 @@ impl<'a> WorkerCandidates<'a> {
         let ShrinkBudget { workers, budget, time, is_costly, keeps_many_delays } = *limits;
         let mut pool = workers.pool();
         let clock = BudgetClock::start(&pool);
-        let latest = RecordedRun::make(&mut pool, request.clone())?;
+        let latest = RecordedRun::make(&mut pool, recipe.clone().request())?;
         let outcome = latest.outcome.clone();
         let goal = ShrinkGoal::among(&outcome, ids)?;
         let max_events = event_limit(&outcome);
-        request.max_events = max_events;
+
         Ok(WorkerCandidates {
             save,
             lineage: outcome.lineage_of_shrunk(),
             profile: outcome.profile,
-            max_ns: max_virtual_ns(&request, &outcome),
-            base: request,
+            max_ns: max_virtual_ns(&recipe, &outcome),
+            base: recipe,
             max_events,
+            current_max_events: max_events,
             goal,
             pool,
             workers: workers.count(),
@@ -176,15 +180,15 @@ impl<'a> WorkerCandidates<'a> {
             outcome.failures.retain(|failure| self.goal.includes(failure));
             outcome.lineage = self.lineage;
         }
+        finding.recipe.inherited = self.lineage;
     }
 
     /// Saves a candidate that still fails. Skips one whose random choices were drawn again, since it may be larger.
-    fn save(&mut self, request: RunRequest, outcome: &RunResult) -> Result<(), CommandError> {
-        if !request.overrides.redraws.is_empty() {
+    fn save(&mut self, recipe: &Recipe, outcome: &RunResult) -> Result<(), CommandError> {
+        if !recipe.overrides.redraws.is_empty() {
             return Ok(());
         }
-        let mut finding =
-            SavedRun { until_ns: request.until_ns, ..SavedRun::new(outcome.clone(), request.overrides) };
+        let mut finding = SavedRun::new(recipe, outcome.clone());
         self.keep_only_goal(&mut finding);
         (self.save)(finding)
     }
@@ -205,12 +209,13 @@ impl<'a> WorkerCandidates<'a> {
     }
 
     fn request(&self, overrides: Overrides) -> RunRequest {
+        let request = Recipe { overrides, ..self.base.clone() }.request();
         // Costly runs save time by continuing from a snapshot.
-        RunRequest { overrides, may_branch: self.is_costly, ..self.base.clone() }
+        request.branching(self.is_costly).within_events(self.current_max_events)
     }
 
     fn has_failure(&self, outcome: &RunResult) -> bool {
-        outcome.at_ns <= self.max_ns && self.goal.matches_within(outcome, self.base.max_events)
+        outcome.at_ns <= self.max_ns && self.goal.matches_within(outcome, self.current_max_events)
     }
 
     fn spent_runs(&self) -> f64 {
@@ -224,7 +229,7 @@ impl<'a> WorkerCandidates<'a> {
 }
 
 impl Candidates for WorkerCandidates<'_> {
-    fn base_request(&mut self) -> &mut RunRequest {
+    fn base_recipe(&mut self) -> &mut Recipe {
         &mut self.base
     }
 
@@ -234,22 +239,26 @@ impl Candidates for WorkerCandidates<'_> {
 
     fn first_accepted(
         &mut self,
-        requests: &[RunRequest],
+        recipes: &[Recipe],
         deadline: f64,
         accepts: &mut dyn FnMut(RecordedRun) -> bool,
     ) -> FoundIndex {
         let max_events = self.max_events;
         let folder = tempfile::tempdir()?;
         let file = |index: usize| folder.path().join(format!("{index}.jsonl"));
-        let request = |index: usize| RunRequest { max_events, ..requests[index].clone() };
-        for from in (0..requests.len()).step_by(self.workers) {
+        let request = |index: usize| recipes[index].clone().request().within_events(max_events);
+        for from in (0..recipes.len()).step_by(self.workers) {
             if self.spent() >= deadline {
                 break;
             }
             // Recording slows a run down. While few candidates fail, it is cheaper to run those a second time.
             let is_recorded = self.runs < self.last_failure + RARE_FAILURES;
-            let batch = from..requests.len().min(from + self.workers);
-            let sent = |index| RunRequest { decisions: is_recorded.then(|| file(index)), ..request(index) };
+            let batch = from..recipes.len().min(from + self.workers);
+            let sent = |index| {
+                let mut request = request(index);
+                request.outputs.decisions = is_recorded.then(|| file(index));
+                request
+            };
             let outcomes = self.pool.run_all(batch.clone().map(sent).collect())?;
             for (index, outcome) in batch.zip(outcomes) {
                 self.count_runs(1);
@@ -258,7 +267,7 @@ impl Candidates for WorkerCandidates<'_> {
                     self.last_failure = self.runs;
                     let record = if is_recorded {
                         let decisions = read_decisions(&file(index))?;
-                        RecordedRun { request: request(index), outcome, decisions }
+                        RecordedRun { recipe: recipes[index].clone(), max_events, outcome, decisions }
                     } else {
                         RecordedRun::make(&mut self.pool, request(index))?
                     };
@@ -276,9 +285,9 @@ impl Candidates for WorkerCandidates<'_> {
     }
 
     fn switch_to(&mut self, record: &RecordedRun) -> Result<(), CommandError> {
-        self.base = record.request.clone();
+        (self.base, self.current_max_events) = (record.recipe.clone(), record.max_events);
         self.latest = record.clone();
-        self.save(record.request.clone(), &record.outcome)
+        self.save(&record.recipe, &record.outcome)
     }
 
     fn treat_as_cheap(&mut self) {
@@ -297,7 +306,7 @@ impl Candidates for WorkerCandidates<'_> {
             let outcomes = self.pool.run_all(batch)?;
             if let Some(found) = outcomes.iter().position(|outcome| self.has_failure(outcome)) {
                 self.count_runs(found + 1);
-                self.save(self.request(candidate(from + found)), &outcomes[found])?;
+                self.save(&self.request(candidate(from + found)).recipe, &outcomes[found])?;
                 return Ok(Some(from + found));
             }
             self.count_runs(outcomes.len());
@@ -306,11 +315,12 @@ impl Candidates for WorkerCandidates<'_> {
     }
 
     fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {
-        let (request, latest) = (self.request(overrides.clone()), &self.latest.request);
-        let is_latest = latest.seed == request.seed
-            && latest.rules == request.rules
-            && latest.overrides == request.overrides
-            && latest.until_ns == request.until_ns;
+        let request = self.request(overrides.clone());
+        let (recipe, latest) = (&request.recipe, &self.latest.recipe);
+        let is_latest = latest.seed == recipe.seed
+            && latest.rules == recipe.rules
+            && latest.overrides == recipe.overrides
+            && latest.until_ns == recipe.until_ns;
         // If there is time, run it again anyway, which reveals nondeterminism in the code under test.
         if !is_latest || !self.is_costly && self.clock.is_within(self.time) {
             self.count_runs(1);
@@ -331,14 +341,14 @@ impl Candidates for WorkerCandidates<'_> {
         if self.is_exhausted() || self.goal.verdict != Verdict::Safety {
             return Ok(false);
         }
-        let request =
-            RunRequest { until_ns: Some(until_ns), may_branch: false, ..self.request(overrides.clone()) };
+        let mut request = self.request(overrides.clone()).branching(false);
+        request.recipe.until_ns = Some(until_ns);
         self.count_runs(1);
-        let outcome = self.pool.run_all(vec![request])?.remove(0);
+        let outcome = self.pool.run(request.clone())?;
         let fails = self.has_failure(&outcome);
         if fails {
             self.base.until_ns = Some(until_ns);
-            self.save(self.request(overrides.clone()), &outcome)?;
+            self.save(&request.recipe, &outcome)?;
         }
         Ok(fails)
     }
@@ -349,7 +359,7 @@ impl Candidates for WorkerCandidates<'_> {
     }
 
     fn limit_events(&mut self, events: Option<u64>) {
-        self.base.max_events = events.or(self.max_events);
+        self.current_max_events = events.or(self.max_events);
     }
 
     fn keeps_many_delays(&self) -> bool {
@@ -372,10 +382,10 @@ impl Candidates for WorkerCandidates<'_> {
 
 /// Returns the latest end of a candidate. A cluster test with a wrong history has run through all its phases, so a
 /// candidate that takes much longer waits for something that was removed. Other failures may just come later.
-fn max_virtual_ns(request: &RunRequest, outcome: &RunResult) -> u64 {
+fn max_virtual_ns(recipe: &Recipe, outcome: &RunResult) -> u64 {
     // Only cluster tests count their operations by kind.
     let is_cluster = !outcome.tested.exercised.operations.is_empty();
-    if is_cluster && request.until_ns.is_none() && outcome.violation().is_some_and(Violation::is_of_history) {
+    if is_cluster && recipe.until_ns.is_none() && outcome.violation().is_some_and(Violation::is_of_history) {
         outcome.at_ns.saturating_add(outcome.at_ns.max(MIN_EXTRA_NS))
     } else {
         u64::MAX

@@ -21,7 +21,7 @@ mod tests;
 
 use std::time::Duration;
 
-use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers};
+use crate::campaign::{Recipe, Reproduction, SavedRun, TimeBudget, Workers};
 use crate::support::CommandError;
 use candidates::WorkerCandidates;
 pub(crate) use candidates::event_limit;
@@ -99,17 +99,17 @@ impl ShrinkResult {
     }
 }
 
-/// Reduces the failing run `request`, and reports each new size. `ids` may choose which of its failures to keep.
+/// Reduces the failing run `recipe`, and reports each new size. `ids` may choose which of its failures to keep.
 ///
 /// # Errors
 /// If the run does not fail, does not repeat its failure, or a worker cannot be started.
 pub(crate) fn shrink(
-    request: RunRequest,
+    recipe: Recipe,
     ids: &[String],
     limits: &ShrinkBudget,
     progress: &mut dyn FnMut(&RunSize),
 ) -> Result<ShrinkResult, CommandError> {
-    shrink_and_save(request, ids, limits, progress, &mut |_| Ok(()))
+    shrink_and_save(recipe, ids, limits, progress, &mut |_| Ok(()))
 }
 
 /// Receives each smaller run that has the failure, as soon as it is found.
@@ -117,7 +117,7 @@ type SaveSmaller<'a> = &'a mut dyn FnMut(SavedRun) -> Result<(), CommandError>;
 
 /// Does the same as [`shrink`], and passes each improvement to `save`.
 pub(crate) fn shrink_and_save(
-    request: RunRequest,
+    recipe: Recipe,
     ids: &[String],
     limits: &ShrinkBudget,
     progress: &mut dyn FnMut(&RunSize),
@@ -125,7 +125,7 @@ pub(crate) fn shrink_and_save(
 ) -> Result<ShrinkResult, CommandError> {
     // Reserve a sixth of the time for measuring the reproduction rate of the result.
     let for_search = ShrinkBudget { time: limits.time.map(|time| time / 6 * 5), ..*limits };
-    let mut candidates = WorkerCandidates::new(request, ids, &for_search, save)?;
+    let mut candidates = WorkerCandidates::new(recipe, ids, &for_search, save)?;
     let cost = if limits.is_costly {
         CandidateCost::High
     } else if candidates.is_costly {

@@ -150,7 +150,7 @@ fn calm_everything(shrinker: &mut Shrinker<'_>) -> PassResult {
         |shrinker| shrinker.calm_single_decisions(|_| true),
         |shrinker| shrinker.remove_retried_cancellations(),
     ];
-    let until_ns = shrinker.candidates.base_request().until_ns;
+    let until_ns = shrinker.candidates.base_recipe().until_ns;
     let before = (shrinker.overrides.clone(), shrinker.all_overridden);
     shrinker.find_other_run()?;
     shrinker.repeat(passes)?;
@@ -159,7 +159,7 @@ fn calm_everything(shrinker: &mut Shrinker<'_>) -> PassResult {
     }
     // The shorter run needs more faults or operations, so it would be discarded. Reduce the earlier one instead.
     (shrinker.overrides, shrinker.all_overridden) = before;
-    shrinker.candidates.base_request().until_ns = until_ns;
+    shrinker.candidates.base_recipe().until_ns = until_ns;
     shrinker.refresh()?;
     shrinker.forbid_growth()?;
     shrinker.repeat(passes)

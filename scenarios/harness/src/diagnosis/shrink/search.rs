@@ -11,7 +11,7 @@ use stormglass_sim::chance::{Decision, Overrides};
 use super::candidates::Candidates;
 use super::part::{RunPart, RunSize, is_delay, is_independent, is_operation};
 use super::{Minimality, OtherFailure, ShrinkResult, ddmin};
-use crate::campaign::{Reproduction, SavedRun};
+use crate::campaign::{Recipe, Reproduction, SavedRun};
 use crate::outcome::{RunResult, Violation};
 use crate::support::{CommandError, FaultName, RandomStream};
 
@@ -61,7 +61,7 @@ impl<'a> Shrinker<'a> {
         candidates: &'a mut dyn Candidates,
         progress: &'a mut dyn FnMut(&RunSize),
     ) -> Result<Shrinker<'a>, CommandError> {
-        let overrides = candidates.base_request().overrides.clone();
+        let overrides = candidates.base_recipe().overrides.clone();
         let (outcome, decisions) = candidates.record(&overrides)?;
         let mut shrinker = Shrinker {
             max_faults: RunSize::of(&decisions).faults(),
@@ -106,10 +106,14 @@ impl<'a> Shrinker<'a> {
         size.faults() <= self.max_faults && size.operations <= self.max_operations
     }
 
+    /// Returns the recipe of the current run.
+    pub(super) fn recipe(&mut self) -> Recipe {
+        Recipe { overrides: self.overrides.clone(), ..self.candidates.base_recipe().clone() }
+    }
+
     fn result(&mut self) -> ShrinkResult {
-        let until_ns = self.candidates.base_request().until_ns;
         ShrinkResult {
-            finding: SavedRun { until_ns, ..SavedRun::new(self.outcome.clone(), self.overrides.clone()) },
+            finding: SavedRun::new(&self.recipe(), self.outcome.clone()),
             before: RunSize::default(),
             after: RunSize::of(&self.decisions),
             runs: self.candidates.runs(),
@@ -239,7 +243,7 @@ impl<'a> Shrinker<'a> {
 
     /// Calms whole streams of a part, as many as possible.
     fn calm_streams(&mut self, part: RunPart) -> PassResult {
-        let (base, has_scripts) = (&self.overrides, !self.candidates.base_request().rules.scripts.is_empty());
+        let (base, has_scripts) = (&self.overrides, !self.candidates.base_recipe().rules.scripts.is_empty());
         let has_effect = |stream: &str| match stream.into() {
             // A storm that replays recorded steps takes its kinds and rates of faults from that record.
             RandomStream::Kind(_) | RandomStream::Weather(_) if has_scripts => false,

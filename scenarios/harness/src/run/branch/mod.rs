@@ -19,8 +19,7 @@ use std::time::Duration;
 use self::channel::{BranchChannel, BranchReply, BranchRequest};
 pub(crate) use self::world::snapshot_before;
 pub(super) use self::world::{end_start, is_abandoned};
-use super::RunAttempt;
-use super::RunRequest;
+use super::{Recipe, RunAttempt, RunRequest};
 use crate::story::Story;
 use crate::story::context::SeedAndSchedule;
 
@@ -47,17 +46,18 @@ struct BootSnapshot {
 
 /// Returns a key that is equal for requests that can share a boot snapshot, or `None` if this one can use none.
 fn sharing_key(story: &Story, request: &RunRequest) -> Option<String> {
-    let has_output = request.files().next().is_some() || request.cores.is_some();
-    if story.starts.is_none() || !request.may_branch || has_output || request.shows_logs {
+    let has_output = request.files().next().is_some() || request.outputs.cores.is_some();
+    if story.starts.is_none() || !request.may_branch || has_output || request.outputs.shows_logs {
         return None;
     }
-    let shared = SeedAndSchedule::shared(story, request);
+    let shared = SeedAndSchedule::shared(story, &request.recipe);
     // Runs without overrides share a snapshot across seeds. Those with overrides share one only within a seed.
-    let is_plain = request.overrides.is_empty();
+    let is_plain = request.recipe.overrides.is_empty();
     let SeedAndSchedule { seed, schedule } =
-        if is_plain { shared? } else { SeedAndSchedule::of(story, request) };
-    let rest =
-        RunRequest { seed, schedule, overrides: Default::default(), loops: Vec::new(), ..request.clone() };
+        if is_plain { shared? } else { SeedAndSchedule::of(story, &request.recipe) };
+    let mut rest = request.clone();
+    rest.recipe = Recipe { seed, schedule, overrides: Default::default(), ..rest.recipe };
+    rest.attempt.loops.clear();
     serde_json::to_string(&(rest, shared, is_plain)).ok()
 }
 
@@ -65,20 +65,20 @@ impl BootSnapshots {
     /// Runs a request as a branch. Returns `None` if it must run from time 0.
     pub(crate) fn run(&mut self, story: &Story, request: &RunRequest) -> Option<RunAttempt> {
         let key = sharing_key(story, request)?;
-        let slot = self.0.remove(&request.story).filter(|slot| slot.key == key);
+        let slot = self.0.remove(&request.recipe.story).filter(|slot| slot.key == key);
         if self.0.len() == MAX_SNAPSHOTS {
             return None;
         }
         let Some((mut snapshot, BranchReply::Done { attempt, held_time })) =
             ask_or_boot(slot, story, request)
         else {
-            self.0.insert(request.story.clone(), SnapshotSlot { key, snapshot: None });
+            self.0.insert(request.recipe.story.clone(), SnapshotSlot { key, snapshot: None });
             return None;
         };
         // A reply has this time only if the world has taken a snapshot, and so accepts further requests.
         if let Some(held_time) = held_time {
             snapshot.held_time = held_time;
-            self.0.insert(request.story.clone(), SnapshotSlot { key, snapshot: Some(snapshot) });
+            self.0.insert(request.recipe.story.clone(), SnapshotSlot { key, snapshot: Some(snapshot) });
         }
         Some(*attempt)
     }
@@ -97,9 +97,9 @@ fn ask_or_boot(
     request: &RunRequest,
 ) -> Option<(BootSnapshot, BranchReply)> {
     let branch = BranchRequest {
-        own_seed: SeedAndSchedule::of(story, request),
-        overrides: request.overrides.clone(),
-        loops: request.loops.clone(),
+        own_seed: SeedAndSchedule::of(story, &request.recipe),
+        overrides: request.recipe.overrides.clone(),
+        loops: request.attempt.loops.clone(),
     };
     if let Some(slot) = slot {
         let mut snapshot = slot.snapshot?;

@@ -59,11 +59,11 @@ struct ForkedWorld {
 
 /// Creates the world of `request` on a new thread, which answers `first` and all later requests from `parent`.
 pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, parent: BranchChannel) {
-    let shared = SeedAndSchedule::shared(story, request);
-    let seed = shared.map_or(request.seed, |start| start.seed);
+    let shared = SeedAndSchedule::shared(story, &request.recipe);
+    let seed = shared.map_or(request.recipe.seed, |start| start.seed);
     let new_sim = |config| {
         let sim = Sim::with(Seed(seed), config);
-        if !request.overrides.is_empty() {
+        if !request.recipe.overrides.is_empty() {
             branch::allow_other_overrides(before_turn);
         }
         sim
@@ -78,8 +78,8 @@ pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, par
             is_abandoned: false,
             snapshot_at: Duration::ZERO,
             reported: Vec::new(),
-            timeout: request.timeout,
-            memory: request.memory.unwrap_or(u64::MAX),
+            timeout: request.limits.timeout,
+            memory: request.limits.memory.unwrap_or(u64::MAX),
         }));
         let ran = catch_unwind(AssertUnwindSafe(|| perform(story, request, Default::default(), new_sim)));
         STATE.take().expect("it is set above").finish(ran.ok());

@@ -20,7 +20,7 @@ use super::tally;
 use crate::campaign::{KnownFailures, StoryTally};
 use crate::outcome::RunResult;
 use crate::report::{headline, witness};
-use crate::run::RunRequest;
+use crate::run::Recipe;
 use crate::runner::{Runner, TestHost};
 use crate::story::Story;
 use crate::support::cargo_build::CargoBuild;
@@ -107,7 +107,7 @@ impl Story {
 }
 
 fn run_seed(runner: &mut Runner<TestHost<'_>>, Seed(seed): Seed) -> RunResult {
-    runner.run(RunRequest::new(runner.host.story.name(), seed, None)).result
+    runner.run(Recipe::of_seed(runner.host.story.name(), seed, None).request()).result
 }
 
 /// The seeds of one `check` call, and a tally of the runs that have completed without failing.

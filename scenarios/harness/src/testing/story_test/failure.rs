@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::progress::TestProgress;
 use super::{Settings, StoryTest};
 use crate::campaign::{
-    Reproduction, RunRequest, SavedRun, TimeBudget, Workers, cores, measure_rare_finding, write_atomically,
+    Recipe, Reproduction, SavedRun, TimeBudget, Workers, cores, measure_rare_finding, write_atomically,
 };
 use crate::cli::failure::FailureJob;
 use crate::diagnosis::shrink::{Minimality, ShrinkBudget};
@@ -27,7 +27,7 @@ pub(super) struct CorpusFinding {
 }
 
 pub(super) struct FailedRun {
-    pub(super) request: RunRequest,
+    pub(super) recipe: Recipe,
     pub(super) outcome: RunResult,
     /// The run's finding in the corpus, if it has one.
     pub(super) kept: Option<CorpusFinding>,
@@ -37,7 +37,7 @@ impl FailedRun {
     /// Shrinks, saves and explains the failure where that applies, and returns the test's failure message.
     pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
         // Shrinking may move the failure to another seed.
-        let seed = self.request.seed;
+        let seed = self.recipe.seed;
         // The commands do not know the stories that should panic.
         let by_seed = match test.should_panic {
             true => format!("{SEED_VARIABLE}={seed} {}", test.program.test_command()),
@@ -102,14 +102,14 @@ impl FailedRun {
 
     /// Saves the run in the corpus, and returns the line that names the file.
     fn keep(&mut self, settings: &Settings) -> String {
-        let finding = SavedRun::new(self.outcome.clone(), self.request.overrides.clone());
+        let finding = SavedRun::new(&self.recipe, self.outcome.clone());
         let path = finding.path_in(&settings.corpus);
         let saved =
             finding.text_with_rate(Reproduction::default()).and_then(|text| write_atomically(&path, &text));
         if self.outcome.verdict.is_failure() {
             // Report the failure at once, in case the test runner kills the test and its captured output is lost.
             let place = if saved.is_ok() { format!(", see {}", path.display()) } else { String::new() };
-            let RunRequest { story, seed, .. } = &self.request;
+            let Recipe { story, seed, .. } = &self.recipe;
             let failure = self.message(*seed, &[]);
             print_note(format!(
                 "{story} fails with seed {seed}{place}; shrinking it\n  {}",
@@ -142,12 +142,12 @@ impl FailedRun {
             is_costly: false,
             keeps_many_delays: true,
         };
-        let page = report_folder().join(format!("{}.html", self.request.story.replace('/', ".")));
-        let (stories, request, progress) =
-            (&Catalog::default(), self.request.clone(), TestProgress::start(&self.request.story));
+        let page = report_folder().join(format!("{}.html", self.recipe.story.replace('/', ".")));
+        let (stories, recipe, progress) =
+            (&Catalog::default(), self.recipe.clone(), TestProgress::start(&self.recipe.story));
         let job = FailureJob {
             stories,
-            request,
+            recipe,
             focus: None,
             budget,
             finding: file,

@@ -50,11 +50,11 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     }
     // A finding that no longer fails although this same build saved it, with the likely cause.
     let mut unexplained = None;
-    let replays = pool.run_all(corpus.iter().map(|kept| kept.finding.request()).collect())?;
+    let replays = pool.run_all(corpus.iter().map(|kept| kept.finding.replay()).collect())?;
     replays.iter().for_each(|outcome| withdraw_fixes(&corpus, outcome));
     for (kept @ CorpusFinding { path, finding }, outcome) in corpus.iter().zip(replays) {
         if fails_test(&outcome) {
-            let failure = FailedRun { request: finding.request(), outcome, kept: Some(kept.clone()) };
+            let failure = FailedRun { recipe: finding.replay(), outcome, kept: Some(kept.clone()) };
             return Ok(TestResult::Fails(Box::new(failure)));
         }
         unexplained = unexplained.or_else(|| Some((path, finding.why_unexplained(path, &outcome)?)));
@@ -68,20 +68,23 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
         print!("{}", strip_str(&inert(&report::transcript(rehearsal))));
     }
     let (progress, cpu_seconds) = (TestProgress::start(story.name()), pool.cpu_seconds());
-    let (has_failed, mut first) = (Cell::new(false), None::<FailedRun>);
+    let (has_failed, mut first) = (Cell::new(false), None);
     campaign.run(&mut pool, &known, &has_failed, &mut |event| {
         let CampaignEvent::Counted(request, outcome, tallies) = event else { return Ok(()) };
         profile::suggest_if_slow(cpu_seconds.get());
         progress.note(format_args!("{} seeds so far", tallies[0].runs));
         // The earliest seed that fails is reported, whatever the number of workers.
-        if fails_test(outcome) && first.as_ref().is_none_or(|first| request.tag < first.request.tag) {
-            first = Some(FailedRun { request: request.clone(), outcome: outcome.clone(), kept: None });
+        if fails_test(outcome) && first.as_ref().is_none_or(|(tag, _)| request.tag < *tag) {
+            first = Some((
+                request.tag,
+                FailedRun { recipe: request.recipe.clone(), outcome: outcome.clone(), kept: None },
+            ));
             has_failed.set(true);
         }
         Ok(())
     })?;
     let tally = campaign.tally().clone();
-    if let Some(failure) = first {
+    if let Some((_, failure)) = first {
         withdraw_fixes(&corpus, &failure.outcome);
         // Show warnings on failure too: one may report a caught panic that caused the failure.
         if crate::run::unsupported::reason(&failure.outcome).is_none() {
@@ -135,7 +138,7 @@ fn try_similar_runs(
     };
     print_note(line);
     Ok(TestResult::Fails(Box::new(FailedRun {
-        request: failed.request(),
+        recipe: failed.replay(),
         outcome: outcome.clone(),
         kept: None,
     })))
@@ -148,7 +151,7 @@ fn plan(settings: &Settings, corpus: &[CorpusFinding]) -> CampaignPlan {
     let seeds = settings.from.map_or_else(|| Seeds::fresh(count), |from| Seeds::counted(from, count));
     let Seeds { from, count } = seeds.or_from_environment();
     let time_ms = settings.time.map(|time| time.as_millis().try_into().unwrap_or(u64::MAX));
-    let first_seeds = corpus.iter().map(|kept| kept.finding.seed).collect();
+    let first_seeds = corpus.iter().map(|kept| kept.finding.recipe.seed).collect();
     CampaignPlan { from, seeds: Some(count), first_seeds, time_ms, ..CampaignPlan::default() }
 }
 
@@ -171,14 +174,14 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<(Vec<CorpusFinding>, Vec<
         let has_own_name = is_named_after(&name, story.name());
         match SavedRun::load(&path) {
             // If only the name matches, the test was renamed, and its files with it.
-            Ok(finding) if finding.story == story.name() || has_own_name => {
-                let finding = SavedRun { story: story.name().into(), ..finding };
+            Ok(mut finding) if finding.recipe.story == story.name() || has_own_name => {
+                finding.recipe.story = story.name().into();
                 corpus.push(CorpusFinding { path, finding });
             }
             Ok(finding) if is_orphan(&name, &finding, story) => orphans.push(format!(
                 "{}: not run: there is no test `{}`; if it was renamed, change `story` in this file",
                 path.display(),
-                finding.story
+                finding.recipe.story
             )),
             Ok(_) => {}
             Err(why) if has_own_name => return Err(CommandError::Usage(why)),
@@ -200,7 +203,7 @@ fn is_named_after(file_name: &str, story: &str) -> bool {
 
 /// Returns whether a saved finding belongs to the same test program as `story`, but to none of its tests.
 fn is_orphan(file_name: &str, finding: &SavedRun, story: &Story) -> bool {
-    let is_its_test = |name: String| name == finding.story || is_named_after(file_name, &name);
-    finding.story.split('/').next() == story.name().split('/').next()
+    let is_its_test = |name: String| name == finding.recipe.story || is_named_after(file_name, &name);
+    finding.recipe.story.split('/').next() == story.name().split('/').next()
         && !registry::tests().any(|test| is_its_test(story_name(test.program.path)))
 }

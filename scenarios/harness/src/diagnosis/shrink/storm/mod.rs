@@ -16,7 +16,7 @@ use super::candidates::{RecordedRun, WHOLE_BUDGET};
 use super::goal::ShrinkGoal;
 use super::search::{PassResult, Shrinker};
 use super::{OtherFailure, RunSize};
-use crate::campaign::{RunRequest, SavedRun, seed_of};
+use crate::campaign::{Recipe, SavedRun, seed_of};
 use crate::faults::AppliedFault;
 use crate::outcome::{Failure, FailureSignature, RunOrigin, Verdict, ViolationKind};
 use crate::support::{CommandError, Kind, SmallRng};
@@ -65,7 +65,7 @@ struct SmallestRuns {
 struct StormSearch<'a, 'b> {
     shrinker: &'a mut Shrinker<'b>,
     smallest: SmallestRuns,
-    /// The hashes of the requests that have run.
+    /// The hashes of the recipes that have run.
     tried: BTreeSet<u64>,
     rng: SmallRng,
     /// The part of the whole budget that this search plans with.
@@ -82,12 +82,12 @@ impl Shrinker<'_> {
         let goal = self.candidates.goal();
         let smallest = SmallestRuns { goal, max_operations: self.max_operations, same, other: None };
         let rng = SmallRng(self.outcome.digest.unwrap_or_default());
-        let tried = BTreeSet::from([hash(&smallest.same.record.request)]);
+        let tried = BTreeSet::from([hash(&smallest.same.record.recipe)]);
         let mut search = StormSearch { shrinker: self, smallest, tried, rng, share };
         search.remove_all_faults()?;
         search.bisect_length(BISECTIONS)?;
         // Try the smallest run without the faults that occur periodically or at a rate, such as lost messages.
-        search.try_requests(vec![search.smallest.with_any_failure().without_background()])?;
+        search.try_recipes(vec![search.smallest.with_any_failure().without_background()])?;
         search.vary(ShrinkPhase::Faults)?;
         search.vary(ShrinkPhase::Operations)?;
         self.other = search.smallest.into_other_failure();
@@ -101,10 +101,10 @@ impl Shrinker<'_> {
             return Ok(());
         }
         let Some(current) = self.current_storm() else { return Ok(()) };
-        let requests: Vec<_> = (0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)).collect();
+        let recipes: Vec<_> = (0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)).collect();
         let goal = self.candidates.goal();
         let mut found = None;
-        self.candidates.first_accepted(&requests, WHOLE_BUDGET, &mut |record| {
+        self.candidates.first_accepted(&recipes, WHOLE_BUDGET, &mut |record| {
             found = FailingStorm::new(record)
                 .filter(|run| run.has(&goal) && run.size.faults() <= current.size.faults());
             found.is_some()
@@ -115,10 +115,10 @@ impl Shrinker<'_> {
     /// Tries the same faults under several seeds with changed overrides, since the change moves all events of the run.
     pub(super) fn try_similar_storms(&mut self, change: fn(Overrides) -> Overrides) -> PassResult {
         let Some(current) = self.current_storm() else { return Ok(()) };
-        let changed = |request: RunRequest| RunRequest { overrides: change(request.overrides), ..request };
-        let requests: Vec<_> = (0..SIMILAR_SEEDS).map(|seed| changed(current.with_seed(seed))).collect();
+        let changed = |recipe: Recipe| Recipe { overrides: change(recipe.overrides), ..recipe };
+        let recipes: Vec<_> = (0..SIMILAR_SEEDS).map(|seed| changed(current.with_seed(seed))).collect();
         let (goal, mut found) = (self.candidates.goal(), None);
-        self.candidates.first_accepted(&requests, SIMILAR_SHARE, &mut |record| {
+        self.candidates.first_accepted(&recipes, SIMILAR_SHARE, &mut |record| {
             found = FailingStorm::new(record).filter(|run| run.has(&goal));
             found.is_some()
         })?;
@@ -138,10 +138,10 @@ impl Shrinker<'_> {
                 continue;
             }
             let Some(current) = self.current_storm() else { return Ok(()) };
-            let requests: Vec<_> =
+            let recipes: Vec<_> =
                 (0..CRASH_VARIANTS).map(|variant| current.with_crashes_for(kind, variant)).collect();
             let (goal, mut found) = (self.candidates.goal(), None);
-            self.candidates.first_accepted(&requests, WHOLE_BUDGET, &mut |record| {
+            self.candidates.first_accepted(&recipes, WHOLE_BUDGET, &mut |record| {
                 found = FailingStorm::new(record)
                     .filter(|run| run.has(&goal) && !run.record.outcome.has_drawn(kind));
                 found.is_some()
@@ -174,14 +174,10 @@ impl Shrinker<'_> {
         if self.candidates.is_exhausted() {
             return Ok(());
         }
-        let pinned = self.request().with_scripts(&self.outcome.scripts);
+        let pinned = self.recipe().with_scripts(&self.outcome.scripts);
         let before = std::mem::replace(&mut self.overrides, pinned.overrides.clone());
-        *self.candidates.base_request() = pinned;
+        *self.candidates.base_recipe() = pinned;
         if self.overrides == before { Ok(()) } else { self.refresh() }
-    }
-
-    fn request(&mut self) -> RunRequest {
-        RunRequest { overrides: self.overrides.clone(), ..self.candidates.base_request().clone() }
     }
 
     /// Returns the current run, unless it has no recorded storm or the budget is used up.
@@ -190,7 +186,8 @@ impl Shrinker<'_> {
             return None;
         }
         FailingStorm::new(RecordedRun {
-            request: self.request(),
+            recipe: self.recipe(),
+            max_events: None,
             outcome: self.outcome.clone(),
             decisions: self.decisions.clone(),
         })
@@ -198,7 +195,7 @@ impl Shrinker<'_> {
 
     fn switch_to(&mut self, record: &RecordedRun) -> PassResult {
         self.candidates.switch_to(record)?;
-        self.overrides.clone_from(&record.request.overrides);
+        self.overrides.clone_from(&record.recipe.overrides);
         self.refresh()
     }
 }
@@ -207,7 +204,7 @@ impl StormSearch<'_, '_> {
     fn remove_all_faults(&mut self) -> PassResult {
         let same = &self.smallest.same;
         let seeds = if same.size.faults() > 0 { FAULT_FREE_SEEDS } else { 0 };
-        self.try_requests((0..seeds).map(|seed| same.without_faults(seed)).collect()).map(drop)
+        self.try_recipes((0..seeds).map(|seed| same.without_faults(seed)).collect()).map(drop)
     }
 
     /// Bisects for the shortest storm after which the run still fails.
@@ -219,7 +216,7 @@ impl StormSearch<'_, '_> {
                 break;
             }
             let middle = (too_short + smallest.length()) / 2;
-            if !self.try_requests(vec![smallest.ending_at(middle)])? {
+            if !self.try_recipes(vec![smallest.ending_at(middle)])? {
                 too_short = middle;
             }
         }
@@ -235,12 +232,12 @@ impl StormSearch<'_, '_> {
             if parents.is_empty() || self.shrinker.candidates.spent() >= deadline {
                 return Ok(());
             }
-            let mut requests = Vec::new();
+            let mut recipes = Vec::new();
             for _ in 0..ROUND {
                 let parent = self.rng.pick(&parents).expect("there are parents");
-                requests.push(phase.draw_variation(parent, self.smallest.max_operations, &mut self.rng));
+                recipes.push(phase.draw_variation(parent, self.smallest.max_operations, &mut self.rng));
             }
-            let has_improved = self.try_until(requests, deadline)?;
+            let has_improved = self.try_until(recipes, deadline)?;
             idle_rounds = if has_improved { 0 } else { idle_rounds + 1 };
             // The new run has the cause of its failure anywhere in its storm. An earlier end leaves all before it as it
             // is, so it is the one cut that needs no luck.
@@ -250,18 +247,18 @@ impl StormSearch<'_, '_> {
         }
     }
 
-    fn try_requests(&mut self, requests: Vec<RunRequest>) -> Result<bool, CommandError> {
-        self.try_until(requests, WHOLE_BUDGET)
+    fn try_recipes(&mut self, recipes: Vec<Recipe>) -> Result<bool, CommandError> {
+        self.try_until(recipes, WHOLE_BUDGET)
     }
 
-    /// Runs the requests that are new, until one is kept. Returns whether one is.
-    fn try_until(&mut self, mut requests: Vec<RunRequest>, deadline: f64) -> Result<bool, CommandError> {
-        requests.retain(|request| self.tried.insert(hash(request)));
+    /// Runs the recipes that are new, until one is kept. Returns whether one is.
+    fn try_until(&mut self, mut recipes: Vec<Recipe>, deadline: f64) -> Result<bool, CommandError> {
+        recipes.retain(|recipe| self.tried.insert(hash(recipe)));
         let before = self.smallest.same.storm_size();
         let mut offer = |record| self.smallest.offer(record);
-        let kept = self.shrinker.candidates.first_accepted(&requests, deadline, &mut offer)?;
+        let kept = self.shrinker.candidates.first_accepted(&recipes, deadline, &mut offer)?;
         let Some(kept) = kept else { return Ok(false) };
-        for skipped in &requests[kept + 1..] {
+        for skipped in &recipes[kept + 1..] {
             self.tried.remove(&hash(skipped));
         }
         if self.smallest.same.storm_size() < before {
@@ -273,7 +270,7 @@ impl StormSearch<'_, '_> {
 }
 
 impl ShrinkPhase {
-    fn draw_variation(self, parent: &FailingStorm, max_operations: usize, rng: &mut SmallRng) -> RunRequest {
+    fn draw_variation(self, parent: &FailingStorm, max_operations: usize, rng: &mut SmallRng) -> Recipe {
         // A run with few faults but too many operations sometimes loses operations even in the phase `Faults`.
         let is_too_busy = parent.size.operations > max_operations && parent.size.faults() <= 2 * FEW_FAULTS;
         if self == Self::Faults && (!is_too_busy || rng.percent(60)) {
@@ -348,29 +345,29 @@ impl SmallestRuns {
     }
 
     fn into_other_failure(self) -> Option<OtherFailure> {
-        let FailingStorm { record: RecordedRun { request, mut outcome, .. }, size, .. } =
+        let FailingStorm { record: RecordedRun { recipe, mut outcome, .. }, size, .. } =
             self.other.filter(|run| run.size.operations <= self.max_operations)?;
         // The original seed does not have this failure.
         outcome.lineage = RunOrigin::Altered;
-        let finding = SavedRun { until_ns: request.until_ns, ..SavedRun::new(outcome, request.overrides) };
+        let finding = SavedRun::new(&recipe, outcome);
         Some(OtherFailure { finding, size })
     }
 }
 
 /// Returns whether a run has a safety violation that is not a known failure. The test's own checks do not count, since
 /// they may fail merely because a shortened storm completes too little work.
-fn shows_bug(RecordedRun { request, outcome, .. }: &RecordedRun) -> bool {
+fn shows_bug(RecordedRun { max_events, outcome, .. }: &RecordedRun) -> bool {
     let is_of_test = |failure: &Failure| match &failure.identity {
         FailureSignature::Check { violation, .. } => violation.kind() == ViolationKind::Claim,
         identity => matches!(identity, FailureSignature::Test { .. } | FailureSignature::Unexplained { .. }),
     };
-    request.max_events.is_none_or(|max| outcome.events <= max)
+    max_events.is_none_or(|max| outcome.events <= max)
         && !outcome.is_cut_short()
         && outcome.failures.first().is_some_and(|failure| {
             failure.verdict == Verdict::Safety && !is_of_test(failure) && !outcome.rules.knows(failure)
         })
 }
 
-fn hash(request: &RunRequest) -> u64 {
-    seed_of(&serde_json::to_string(request).unwrap_or_default())
+fn hash(recipe: &Recipe) -> u64 {
+    seed_of(&serde_json::to_string(recipe).unwrap_or_default())
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use stormglass_sim::chance::{Decision, Overrides};
 
-use crate::campaign::{RunRequest, SimilarRuns};
+use crate::campaign::{Recipe, SimilarRuns};
 use crate::diagnosis::shrink::candidates::RecordedRun;
 use crate::diagnosis::shrink::goal::ShrinkGoal;
 use crate::diagnosis::shrink::part::{RunPart, RunSize, is_fault, is_operation};
@@ -31,11 +31,11 @@ fn watch_stream() -> String {
     RandomStream::Setting(&Dimension::Watch.setting()).to_string()
 }
 
-/// A failing run whose request has the scripts of its storms. Only the last storm is varied.
+/// A failing run whose recipe has the scripts of its storms. Only the last storm is varied.
 pub(super) struct FailingStorm {
     pub(super) record: RecordedRun,
     pub(super) size: RunSize,
-    /// The source of requests for the same story under other seeds.
+    /// The source of recipes for the same story under other seeds.
     similar: SimilarRuns,
     script: Script,
     /// The faults of whole nodes and links that took effect in this storm.
@@ -52,24 +52,24 @@ pub(super) struct StormSize {
 impl FailingStorm {
     /// Returns `None` if the run had no storm with a strategy.
     pub(super) fn new(mut record: RecordedRun) -> Option<Self> {
-        let RecordedRun { request, outcome, decisions } = &mut record;
+        let RecordedRun { recipe, outcome, decisions, .. } = &mut record;
         let storm = outcome.scripts.len().checked_sub(1)?;
-        // Scripts that the request already has must stay, because its overrides count their steps.
-        if request.rules.steps.is_some() || request.rules.scripts.len() <= storm {
-            *request = request.clone().with_scripts(&outcome.scripts);
+        // Scripts that the recipe already has must stay, because its overrides count their steps.
+        if recipe.rules.steps.is_some() || recipe.rules.scripts.len() <= storm {
+            *recipe = recipe.clone().with_scripts(&outcome.scripts);
         }
-        request.rules.scripts.truncate(storm + 1);
+        recipe.rules.scripts.truncate(storm + 1);
         Some(Self {
             size: RunSize::of(decisions),
-            similar: SimilarRuns::new(request.clone(), decisions, Vec::new()),
-            script: request.rules.scripts.last()?.clone(),
+            similar: SimilarRuns::new(recipe.clone(), decisions, Vec::new()),
+            script: recipe.rules.scripts.last()?.clone(),
             steps: outcome.steps.iter().filter(|fault| fault.storm == storm).cloned().collect(),
             record,
         })
     }
 
     pub(super) fn has(&self, goal: &ShrinkGoal) -> bool {
-        goal.matches_within(&self.record.outcome, self.record.request.max_events)
+        goal.matches_within(&self.record.outcome, self.record.max_events)
     }
 
     pub(super) fn storm_size(&self) -> StormSize {
@@ -85,19 +85,19 @@ impl FailingStorm {
         self.script.lasts.min(self.record.outcome.at())
     }
 
-    pub(super) fn ending_at(&self, time: Duration) -> RunRequest {
-        edited(self.record.request.clone(), |script| script.end_at(time))
+    pub(super) fn ending_at(&self, time: Duration) -> Recipe {
+        edited(self.record.recipe.clone(), |script| script.end_at(time))
     }
 
-    pub(super) fn without_watch(&self) -> RunRequest {
-        let mut request = self.record.request.clone();
-        request.overrides.points.remove(&watch_stream());
-        request.overrides.calm(watch_stream());
-        request
+    pub(super) fn without_watch(&self) -> Recipe {
+        let mut recipe = self.record.recipe.clone();
+        recipe.overrides.points.remove(&watch_stream());
+        recipe.overrides.calm(watch_stream());
+        recipe
     }
 
-    pub(super) fn without_background(&self) -> RunRequest {
-        edited(self.without_story_faults(self.record.request.clone()), |script| {
+    pub(super) fn without_background(&self) -> Recipe {
+        edited(self.without_story_faults(self.record.recipe.clone()), |script| {
             script.retain_background(|| false)
         })
     }
@@ -109,23 +109,23 @@ impl FailingStorm {
         self.record.decisions.iter().filter(is_of_story).cloned().collect()
     }
 
-    fn without_story_faults(&self, request: RunRequest) -> RunRequest {
-        RunRequest { overrides: calm_streams_of(&request.overrides, &self.story_faults()), ..request }
+    fn without_story_faults(&self, recipe: Recipe) -> Recipe {
+        Recipe { overrides: calm_streams_of(&recipe.overrides, &self.story_faults()), ..recipe }
     }
 
     /// Keeps some of the story's own faults, and usually at most half of them.
-    fn with_some_story_faults(&self, request: RunRequest, rng: &mut SmallRng) -> RunRequest {
+    fn with_some_story_faults(&self, recipe: Recipe, rng: &mut SmallRng) -> Recipe {
         let all = self.story_faults();
         if all.is_empty() {
-            return request;
+            return recipe;
         }
         let count = (all.len() >> rng.below(4)).max(1);
         let start = below(rng, all.len() - count + 1);
-        RunRequest { overrides: keep_only(&request.overrides, &all, &all[start..start + count]), ..request }
+        Recipe { overrides: keep_only(&recipe.overrides, &all, &all[start..start + count]), ..recipe }
     }
 
     /// Returns a run without faults. Other seeds get half of the storm, because healthy servers are slow to simulate.
-    pub(super) fn without_faults(&self, seed: usize) -> RunRequest {
+    pub(super) fn without_faults(&self, seed: usize) -> Recipe {
         edited(self.without_story_faults(self.with_steps(Vec::new(), seed)), |script| {
             script.retain_background(|| false);
             script.final_restart = None;
@@ -133,18 +133,18 @@ impl FailingStorm {
         })
     }
 
-    pub(super) fn with_seed(&self, seed: usize) -> RunRequest {
+    pub(super) fn with_seed(&self, seed: usize) -> Recipe {
         self.with_steps(self.steps.clone(), seed)
     }
 
     /// Returns a run whose steps wait for their recorded times instead of a number of acknowledged writes.
-    pub(super) fn at_fixed_times(&self, seed: usize) -> RunRequest {
+    pub(super) fn at_fixed_times(&self, seed: usize) -> Recipe {
         without_waits_for_writes(self.with_seed(seed))
     }
 
     /// Returns a run with crashes in place of the faults of one kind. Even variants crash where such a fault began, and
     /// odd ones where it ended. A fault that occurs at a rate has no place, so the servers restart at the end instead.
-    pub(super) fn with_crashes_for(&self, kind: Kind, variant: usize) -> RunRequest {
+    pub(super) fn with_crashes_for(&self, kind: Kind, variant: usize) -> Recipe {
         let mut steps = self.steps.clone();
         for fault in steps.iter_mut().filter(|fault| fault.kind == kind) {
             fault.turn_into_crash(variant % 2 == 1);
@@ -157,7 +157,7 @@ impl FailingStorm {
     }
 
     /// Draws a variation with fewer faults. Most keep a few steps, and move them to the beginning of the storm.
-    pub(super) fn with_fewer_faults(&self, rng: &mut SmallRng) -> RunRequest {
+    pub(super) fn with_fewer_faults(&self, rng: &mut SmallRng) -> Recipe {
         match rng.below(100) {
             0..25 => self.moved_forward(self.consecutive_steps(rng), rng),
             25..60 => self.moved_forward(self.related_steps(rng), rng),
@@ -165,11 +165,11 @@ impl FailingStorm {
             60..80 => self.moved_forward(self.thinned_steps(rng), rng),
             // Many background faults are hard to vary, so try a new seed, which may fail in a simpler way.
             80..90 if self.size.faults() > self.steps.len() + MAX_STEPS => {
-                let mut request = self.similar.plain(below(rng, u32::MAX as usize));
-                if self.record.request.overrides.calms(&watch_stream()) {
-                    request.overrides.calm(watch_stream());
+                let mut recipe = self.similar.plain(below(rng, u32::MAX as usize));
+                if self.record.recipe.overrides.calms(&watch_stream()) {
+                    recipe.overrides.calm(watch_stream());
                 }
-                request
+                recipe
             }
             80..85 => self.ending_sooner(rng),
             // The run stays the same up to the first removed fault, so a lucky beginning is kept.
@@ -180,7 +180,7 @@ impl FailingStorm {
         }
     }
 
-    pub(super) fn with_fewer_operations(&self, rng: &mut SmallRng) -> RunRequest {
+    pub(super) fn with_fewer_operations(&self, rng: &mut SmallRng) -> Recipe {
         match rng.below(100) {
             0..10 => self.ending_sooner(rng),
             10..50 => self.with_lighter_load(rng),
@@ -194,7 +194,7 @@ impl FailingStorm {
         }
     }
 
-    fn ending_sooner(&self, rng: &mut SmallRng) -> RunRequest {
+    fn ending_sooner(&self, rng: &mut SmallRng) -> Recipe {
         self.ending_at(self.length() / 10 * (5 + rng.below(5) as u32))
     }
 
@@ -203,8 +203,8 @@ impl FailingStorm {
         &self,
         is_of_kind: fn(&Decision) -> bool,
         choose: impl FnOnce(usize) -> Range<usize>,
-    ) -> RunRequest {
-        let RecordedRun { request, decisions, .. } = &self.record;
+    ) -> Recipe {
+        let RecordedRun { recipe, decisions, .. } = &self.record;
         let taken = decisions.iter().filter(|decision| decision.value != decision.calm);
         let (all, mut others): (Vec<_>, Vec<_>) = taken.cloned().partition(is_of_kind);
         let mut kept = all.clone();
@@ -213,26 +213,26 @@ impl FailingStorm {
         let streams: BTreeSet<_> = all.iter().map(|decision| &decision.stream).collect();
         others.retain(|decision| streams.contains(&decision.stream));
         kept.extend(others);
-        RunRequest { overrides: keep_only(&request.overrides, &all, &kept), ..request.clone() }
+        Recipe { overrides: keep_only(&recipe.overrides, &all, &kept), ..recipe.clone() }
     }
 
     /// Returns a run without about half of the optional clients, and perhaps with a steady workload or fixed times.
-    fn with_lighter_load(&self, rng: &mut SmallRng) -> RunRequest {
-        let mut request = self.moved_forward(self.steps.clone(), rng);
+    fn with_lighter_load(&self, rng: &mut SmallRng) -> Recipe {
+        let mut recipe = self.moved_forward(self.steps.clone(), rng);
         let clients = RandomStream::Clients.to_string();
         for client in self.record.decisions.iter().filter(|decision| decision.stream == clients) {
             if rng.percent(50) {
-                request.overrides.set(client.stream.clone(), client.index, client.calm);
+                recipe.overrides.set(client.stream.clone(), client.index, client.calm);
             }
         }
         if rng.percent(50) {
-            request.overrides.points.remove(WORKLOAD_PHASES);
-            request.overrides.calm(WORKLOAD_PHASES);
+            recipe.overrides.points.remove(WORKLOAD_PHASES);
+            recipe.overrides.calm(WORKLOAD_PHASES);
         }
         if rng.percent(70) {
-            request = without_waits_for_writes(request);
+            recipe = without_waits_for_writes(recipe);
         }
-        edited(request, |script| script.final_restart = self.script.final_restart)
+        edited(recipe, |script| script.final_restart = self.script.final_restart)
     }
 
     /// Returns whether the run has faults other than its steps and its final restart.
@@ -341,21 +341,21 @@ impl FailingStorm {
     }
 
     /// Returns a run whose storm has these steps, mostly at earlier times and without background faults.
-    fn moved_forward(&self, mut steps: Vec<AppliedFault>, rng: &mut SmallRng) -> RunRequest {
+    fn moved_forward(&self, mut steps: Vec<AppliedFault>, rng: &mut SmallRng) -> Recipe {
         let end = self.retime(&mut steps, rng);
         // A restart at the end can stand in for the crashes that only showed what was wrong on a disk.
-        let may_restart = self.record.request.rules.strategy.final_restart > 0
+        let may_restart = self.record.recipe.rules.strategy.final_restart > 0
             && self.steps.iter().any(|fault| fault.kind.restarts());
         let has_room_for_restart = steps.len() + 1 < self.size.faults();
         let keeps_rates = self.has_background_faults() && rng.percent(self.percent_with_rates());
         let seed = if rng.percent(40) { OWN_SEED } else { below(rng, u32::MAX as usize) };
-        let request = self.with_steps(steps, seed);
-        let request = if keeps_rates {
-            self.with_some_story_faults(request, rng)
+        let recipe = self.with_steps(steps, seed);
+        let recipe = if keeps_rates {
+            self.with_some_story_faults(recipe, rng)
         } else {
-            self.without_story_faults(request)
+            self.without_story_faults(recipe)
         };
-        edited(request, |script| {
+        edited(recipe, |script| {
             script.end_at(end);
             script.retain_background(|| keeps_rates && rng.percent(70));
             // 0 is the index of the server that restarts first.
@@ -371,34 +371,34 @@ impl FailingStorm {
     }
 
     /// Returns a run with the same settings, clients and operations.
-    fn with_steps(&self, steps: Vec<AppliedFault>, seed: usize) -> RunRequest {
-        let RecordedRun { request: own, outcome, .. } = &self.record;
-        let mut request = self.similar.with_other_seed(seed);
+    fn with_steps(&self, steps: Vec<AppliedFault>, seed: usize) -> Recipe {
+        let RecordedRun { recipe: own, outcome, .. } = &self.record;
+        let mut recipe = self.similar.with_other_seed(seed);
         if seed == OWN_SEED {
-            request.seed = own.seed;
+            recipe.seed = own.seed;
         }
         let is_of_story = |stream: &String| RunPart::of(stream) == RunPart::Story;
         let Overrides { calm_streams, points, .. } = own.overrides.clone();
-        request.overrides.calm_streams.extend(calm_streams.into_iter().filter(is_of_story));
-        request.overrides.points.extend(points.into_iter().filter(|(stream, _)| is_of_story(stream)));
+        recipe.overrides.calm_streams.extend(calm_streams.into_iter().filter(is_of_story));
+        recipe.overrides.points.extend(points.into_iter().filter(|(stream, _)| is_of_story(stream)));
         let earlier = outcome.steps.iter().filter(|fault| fault.storm + 1 < outcome.scripts.len());
-        request.with_steps(earlier.cloned().chain(steps).collect())
+        recipe.with_steps(earlier.cloned().chain(steps).collect())
     }
 }
 
-fn without_waits_for_writes(mut request: RunRequest) -> RunRequest {
-    for fault in request.rules.steps.iter_mut().flatten() {
+fn without_waits_for_writes(mut recipe: Recipe) -> Recipe {
+    for fault in recipe.rules.steps.iter_mut().flatten() {
         fault.forget_progress();
     }
-    request
+    recipe
 }
 
 /// Changes the script of the last storm.
-fn edited(mut request: RunRequest, edit: impl FnOnce(&mut Script)) -> RunRequest {
-    if let Some(script) = request.rules.scripts.last_mut() {
+fn edited(mut recipe: Recipe, edit: impl FnOnce(&mut Script)) -> Recipe {
+    if let Some(script) = recipe.rules.scripts.last_mut() {
         edit(script);
     }
-    request
+    recipe
 }
 
 fn below(rng: &mut SmallRng, limit: usize) -> usize {

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use stormglass_sim::task::spawn;
 
 use super::LocalCandidates;
-use crate::campaign::RunRequest;
+use crate::campaign::Recipe;
 use crate::diagnosis::shrink::{CandidateCost, search};
 use crate::{Stage, Story};
 
@@ -33,7 +33,7 @@ fn continuations_remove_faults_that_only_change_the_random() {
         let story = Story::new("test/chaotic", "it survives", chaotic);
         let mut candidates = LocalCandidates {
             left: 40,
-            ..LocalCandidates::new(story, RunRequest::new("test/chaotic", seed, None))
+            ..LocalCandidates::new(story, Recipe::of_seed("test/chaotic", seed, None))
         };
         let Ok(shrunk) = search(&mut candidates, CandidateCost::High, &mut |_| {}) else {
             panic!("it repeats")

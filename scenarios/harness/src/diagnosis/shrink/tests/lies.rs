@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use super::{LocalCandidates, check, search};
-use crate::campaign::RunRequest;
+use crate::campaign::Recipe;
 use crate::diagnosis::shrink::CandidateCost;
 use crate::run;
 use crate::story::lies::Lies;
@@ -43,19 +43,19 @@ async fn answers(stage: Stage) {
     }
 }
 
-fn is_failing(story: &Story, request: &RunRequest) -> bool {
-    run::once(story, request, None).verdict.is_failure()
+fn is_failing(story: &Story, recipe: &Recipe) -> bool {
+    run::once(story, &recipe.clone().request(), None).verdict.is_failure()
 }
 
 /// A persistent lie counts once, however often the server repeats it in the first run.
 #[test]
 fn a_lasting_lie_is_one() {
     let story = Story::new("test/answers", "c", answers);
-    let request = |seed| RunRequest::new(story.name(), seed, None);
-    let fails = |seed: &u64| is_failing(&story, &request(*seed));
+    let recipe = |seed| Recipe::of_seed(story.name(), seed, None);
+    let fails = |seed: &u64| is_failing(&story, &recipe(*seed));
     let mut lies = Vec::new();
     for seed in (0..30).filter(fails).take(5) {
-        let mut here = LocalCandidates::new(story.clone(), request(seed));
+        let mut here = LocalCandidates::new(story.clone(), recipe(seed));
         let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
             panic!("a run in this process cannot fail to start")
         };
@@ -68,18 +68,18 @@ fn a_lasting_lie_is_one() {
 #[test]
 fn a_failure_is_reduced_to_the_fewest_lies() {
     let story = Story::new("test/numbers", "c", numbers);
-    let request = |seed| RunRequest::new(story.name(), seed, None);
-    let fails = |seed: &u64| is_failing(&story, &request(*seed));
+    let recipe = |seed| Recipe::of_seed(story.name(), seed, None);
+    let fails = |seed: &u64| is_failing(&story, &recipe(*seed));
     let failing: Vec<u64> = (0..30).filter(fails).collect();
     assert!((5..25).contains(&failing.len()), "{failing:?}");
     for seed in failing.into_iter().take(3) {
-        let mut here = LocalCandidates::new(story.clone(), request(seed));
+        let mut here = LocalCandidates::new(story.clone(), recipe(seed));
         let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
             panic!("a run in this process cannot fail to start")
         };
         assert_eq!(check(&mut here, &shrunk), Ok(()));
         assert_eq!(shrunk.after.to_string(), "two lies");
-        let outcome = here.run(&shrunk.finding.overrides).0;
+        let outcome = here.run(&shrunk.finding.recipe.overrides).0;
         let lies = outcome.weather.iter().filter(|line| line.ends_with(": a wrong number"));
         assert_eq!(lies.count(), 2, "{:?}", outcome.weather);
     }

@@ -18,7 +18,7 @@ use super::candidates::{Candidates, FoundIndex, RecordedRun};
 use super::goal::ShrinkGoal;
 use super::part::{RunPart, is_independent};
 use super::{CandidateCost, Minimality, RunSize, ShrinkResult, search};
-use crate::campaign::RunRequest;
+use crate::campaign::{Recipe, RunRequest};
 use crate::outcome::{RunResult, Verdict};
 use crate::run;
 use crate::support::CommandError;
@@ -61,7 +61,8 @@ const MAX_EVENTS: u64 = 100_000;
 /// Runs candidates in this process.
 struct LocalCandidates {
     story: Story,
-    request: RunRequest,
+    recipe: Recipe,
+    max_events: Option<u64>,
     failure: ShrinkGoal,
     mistake: ShrinkerBug,
     runs: u64,
@@ -70,12 +71,14 @@ struct LocalCandidates {
 }
 
 impl LocalCandidates {
-    /// Creates the candidates for the failure of this request.
-    fn new(story: Story, request: RunRequest) -> LocalCandidates {
+    /// Creates the candidates for the failure of this recipe.
+    fn new(story: Story, request: impl Into<RunRequest>) -> LocalCandidates {
+        let request = request.into();
         let Ok(failure) = ShrinkGoal::of(&run::once(&story, &request, None)) else { panic!("it fails") };
         LocalCandidates {
             story,
-            request,
+            recipe: request.recipe,
+            max_events: request.limits.max_events,
             failure,
             mistake: ShrinkerBug::None,
             runs: 0,
@@ -87,30 +90,26 @@ impl LocalCandidates {
     fn run(&mut self, overrides: &Overrides) -> (RunResult, Vec<Decision>) {
         self.runs += 1;
         self.left = self.left.saturating_sub(1);
-        let request = RunRequest { overrides: overrides.clone(), ..self.request.clone() };
+        let recipe = Recipe { overrides: overrides.clone(), ..self.recipe.clone() };
         let decisions: Arc<Mutex<Vec<Decision>>> = Arc::default();
         let received = decisions.clone();
         let listener = DecisionListener::new(move |decision| received.lock().unwrap().push(decision.clone()));
-        let completed = run::once(&self.story, &request, Some(listener));
+        let completed =
+            run::once(&self.story, &recipe.request().within_events(self.max_events), Some(listener));
         (completed, std::mem::take(&mut decisions.lock().unwrap()))
     }
 }
 
 impl Candidates for LocalCandidates {
-    fn base_request(&mut self) -> &mut RunRequest {
-        &mut self.request
+    fn base_recipe(&mut self) -> &mut Recipe {
+        &mut self.recipe
     }
 
     fn goal(&self) -> ShrinkGoal {
         self.failure.clone()
     }
 
-    fn first_accepted(
-        &mut self,
-        _: &[RunRequest],
-        _: f64,
-        _: &mut dyn FnMut(RecordedRun) -> bool,
-    ) -> FoundIndex {
+    fn first_accepted(&mut self, _: &[Recipe], _: f64, _: &mut dyn FnMut(RecordedRun) -> bool) -> FoundIndex {
         unreachable!("these stories have no storm")
     }
 
@@ -125,7 +124,7 @@ impl Candidates for LocalCandidates {
                 ShrinkerBug::AcceptsOtherFailures => outcome.verdict.is_failure(),
                 ShrinkerBug::AcceptsPassingRuns => true,
                 ShrinkerBug::RemovesNothing => false,
-                _ => here.failure.matches_within(&outcome, here.request.max_events),
+                _ => here.failure.matches_within(&outcome, here.max_events),
             }
         };
         let left = (self.runs_left() as usize).min(count);
@@ -136,23 +135,23 @@ impl Candidates for LocalCandidates {
 
     fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let (outcome, decisions) = self.run(overrides);
-        let is_complete = self.request.max_events.is_none_or(|max| outcome.events <= max);
+        let is_complete = self.max_events.is_none_or(|max| outcome.events <= max);
         assert!(is_complete || outcome.verdict != Verdict::Safety, "it was cut off");
         Ok((outcome, decisions))
     }
 
     fn end_at(&mut self, overrides: &Overrides, until_ns: u64) -> Result<bool, CommandError> {
-        let before = self.request.until_ns.replace(until_ns);
+        let before = self.recipe.until_ns.replace(until_ns);
         let outcome = self.run(overrides).0;
         let fails = self.failure.matches(&outcome) || self.mistake == ShrinkerBug::EndsTooEarly;
         if !fails {
-            self.request.until_ns = before;
+            self.recipe.until_ns = before;
         }
         Ok(fails)
     }
 
     fn limit_events(&mut self, events: Option<u64>) {
-        self.request.max_events = events.or(Some(MAX_EVENTS));
+        self.max_events = events.or(Some(MAX_EVENTS));
     }
 
     fn spent(&self) -> f64 {
@@ -172,8 +171,8 @@ impl Candidates for LocalCandidates {
     }
 }
 
-fn request() -> RunRequest {
-    RunRequest::new("test/two_failures", 1, None)
+fn recipe() -> Recipe {
+    Recipe::of_seed("test/two_failures", 1, None)
 }
 
 fn shrink(mistake: ShrinkerBug) -> (LocalCandidates, ShrinkResult) {
@@ -182,13 +181,13 @@ fn shrink(mistake: ShrinkerBug) -> (LocalCandidates, ShrinkResult) {
 
 fn shrink_from(mistake: ShrinkerBug, overrides: Overrides) -> (LocalCandidates, ShrinkResult) {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let mut here = LocalCandidates { mistake, ..LocalCandidates::new(story, request()) };
-    here.request.overrides = overrides;
+    let mut here = LocalCandidates { mistake, ..LocalCandidates::new(story, recipe()) };
+    here.recipe.overrides = overrides;
     let Ok(mut shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
         panic!("a run in this process cannot fail to start")
     };
     if mistake == ShrinkerBug::OmitsADecision {
-        for points in shrunk.finding.overrides.points.values_mut() {
+        for points in shrunk.finding.recipe.overrides.points.values_mut() {
             _ = points.pop_first();
         }
     }
@@ -197,7 +196,7 @@ fn shrink_from(mistake: ShrinkerBug, overrides: Overrides) -> (LocalCandidates, 
 
 /// Checks a result: the run must have the same failure, and not without any one of its faults and steps.
 fn check(here: &mut LocalCandidates, shrunk: &ShrinkResult) -> Result<(), String> {
-    let overrides = &shrunk.finding.overrides;
+    let overrides = &shrunk.finding.recipe.overrides;
     let (outcome, decisions) = here.run(overrides);
     if !here.failure.matches(&outcome) {
         return Err(format!("it has another failure: {:?}", outcome.signature()));
@@ -231,17 +230,19 @@ fn the_result_has_the_same_failure_and_nothing_unnecessary() {
 #[test]
 fn a_run_with_a_redraw_is_reduced_as_far() {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let Ok(failure) = ShrinkGoal::of(&run::once(&story, &request(), None)) else { panic!("it fails") };
+    let Ok(failure) = ShrinkGoal::of(&run::once(&story, &recipe().request(), None)) else {
+        panic!("it fails")
+    };
     let redrawn = |salt| Overrides { redraws: vec![Redraw { after: 9, salt }], ..Overrides::default() };
     let fails = |salt: &u64| {
-        let request = RunRequest { overrides: redrawn(*salt), ..request() };
-        failure.matches(&run::once(&story, &request, None))
+        let recipe = Recipe { overrides: redrawn(*salt), ..recipe() };
+        failure.matches(&run::once(&story, &recipe.request(), None))
     };
     for salt in (0..).filter(fails).take(5) {
         let (mut here, shrunk) = shrink_from(ShrinkerBug::None, redrawn(salt));
         assert_eq!(check(&mut here, &shrunk), Ok(()));
         assert_eq!(shrunk.after.to_string(), "one crash, two operations");
-        assert!(shrunk.finding.overrides.redraws.is_empty());
+        assert!(shrunk.finding.recipe.overrides.redraws.is_empty());
     }
 }
 
@@ -277,8 +278,8 @@ const NEEDED: usize = 116;
 #[test]
 fn without_budget_for_the_schedule_the_environment_is_still_reduced() {
     let story = Story::new("test/needed", "c", many_choices);
-    let request = RunRequest { story: "test/needed".into(), ..request() };
-    let mut here = LocalCandidates { left: 400, ..LocalCandidates::new(story, request) };
+    let recipe = Recipe { story: "test/needed".into(), ..recipe() };
+    let mut here = LocalCandidates { left: 400, ..LocalCandidates::new(story, recipe) };
     let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else { panic!("it runs here") };
     assert_eq!(shrunk.minimal, Minimality::Operations, "{} runs", shrunk.runs);
     assert_eq!(shrunk.after.to_string(), format!("{NEEDED} choices of the schedule"));

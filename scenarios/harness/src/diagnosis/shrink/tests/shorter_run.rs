@@ -8,8 +8,8 @@ use stormglass_sim::time::sleep;
 
 use super::super::search::Shrinker;
 use super::super::shorter_run::MAX_SINGLE_DECISIONS;
-use super::{LocalCandidates, MAX_EVENTS, ShrinkGoal, first_task, request};
-use crate::campaign::RunRequest;
+use super::{LocalCandidates, MAX_EVENTS, ShrinkGoal, first_task, recipe};
+use crate::campaign::Recipe;
 use crate::outcome::{Verdict, Violation};
 use crate::run;
 use crate::{Stage, Story};
@@ -44,8 +44,8 @@ const fn mix(at: u64, with: u64) -> u64 {
 #[test]
 fn a_shorter_run_is_found_where_single_decisions_cannot_be_calmed() {
     let story = Story::new("test/chaotic", "c", chaotic);
-    let request = RunRequest { story: "test/chaotic".into(), seed: 466, ..request() };
-    let mut here = LocalCandidates::new(story, request);
+    let recipe = Recipe { story: "test/chaotic".into(), seed: 466, ..recipe() };
+    let mut here = LocalCandidates::new(story, recipe);
     let progress = &mut |_: &_| ();
     let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
     let (long, remaining) = (search.outcome.at_ns, search.count_removable());
@@ -60,7 +60,7 @@ fn a_shorter_run_is_found_where_single_decisions_cannot_be_calmed() {
     assert!(overrides.redraws.is_empty(), "each decision has an override");
     let (outcome, again) = here.run(&overrides);
     assert!(here.failure.matches(&outcome) && again == decisions);
-    assert_eq!(here.request.max_events, Some(MAX_EVENTS), "a later failure is the same failure, too");
+    assert_eq!(here.max_events, Some(MAX_EVENTS), "a later failure is the same failure, too");
 }
 
 /// Like `chaotic`, but the violation is found after the run.
@@ -85,7 +85,7 @@ async fn checked_at_end(stage: Stage) {
 fn a_run_that_was_cut_off_does_not_count_as_shorter() {
     let story = Story::new("test/checked", "c", checked_at_end);
     let request =
-        |seed| RunRequest { story: "test/checked".into(), seed, max_events: Some(MAX_EVENTS), ..request() };
+        |seed| Recipe::of_seed("test/checked", seed, None).request().within_events(Some(MAX_EVENTS));
     let ran = |seed: u64| run::once(&story, &request(seed), None);
     let seed = (0..).find(|seed| ShrinkGoal::of(&ran(*seed)).is_ok()).unwrap();
     let mut here = LocalCandidates::new(story.clone(), request(seed));
@@ -101,11 +101,11 @@ fn a_run_that_was_cut_off_does_not_count_as_shorter() {
 #[test]
 fn no_shorter_run_is_sought_if_the_run_does_not_end() {
     let story = Story::new("test/endless", "c", endless);
-    let request = RunRequest { story: "test/endless".into(), max_events: Some(MAX_EVENTS), ..request() };
+    let request = Recipe::of_seed("test/endless", 1, None).request().within_events(Some(MAX_EVENTS));
     let mut here = LocalCandidates::new(story, request);
     let progress = &mut |_: &_| ();
     let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
     let original = search.redraw_point();
     assert!(search.count_removable() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
-    assert_eq!((here.runs, here.request.max_events), (1, Some(MAX_EVENTS)));
+    assert_eq!((here.runs, here.max_events), (1, Some(MAX_EVENTS)));
 }
