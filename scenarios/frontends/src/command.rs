@@ -8,8 +8,8 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
 use serde::Deserialize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, Harness, Hashes, Recipe, RunRequest, StoryLoader, exit_code,
-    names_story_file, parse, parse_as, parse_words, print_json, printable, recording,
+    Catalog, CommandError, CommandResult, EXEC, Harness, Hashes, Recipe, RunRequest, StoryDefinition,
+    StoryLoader, exit_code, names_story_file, parse, parse_as, parse_words, print_json, printable, recording,
 };
 
 use crate::{bundle, cargo, confirm, exec, generate, init, inspect, maelstrom, story_file};
@@ -53,13 +53,13 @@ enum Command {
 struct Executables;
 
 impl StoryLoader for Executables {
-    fn file(&self, path: &str) -> Result<&'static Story, String> {
+    fn file(&self, path: &str) -> Result<&'static StoryDefinition, String> {
         if exec::saved::is_command(path) {
-            return Ok(Box::leak(Box::new(exec::saved::story_of(
-                &Recipe::of_seed(path, 0, None).request(),
-            )?)));
+            return Ok(Box::leak(Box::new(
+                exec::saved::story_of(&Recipe::of_seed(path, 0, None).request())?.into(),
+            )));
         }
-        story_file::story(path)
+        Ok(story_file::story(path)?)
     }
 
     fn hashes(&self, path: &str) -> Option<&'static Hashes> {
@@ -82,15 +82,15 @@ impl StoryLoader for Executables {
         crate::stack::line_table::read
     }
 
-    fn story_of(&self, request: &RunRequest) -> Option<Result<Story, String>> {
+    fn story_of(&self, request: &RunRequest) -> Option<Result<StoryDefinition, String>> {
         if let Some(command) = &request.recipe.command {
             let command = exec::story::Command::deserialize(command).map_err(|error| error.to_string());
-            return Some(command.map(|command| command.story(EXEC, request)));
+            return Some(command.map(|command| command.story(EXEC, request).into()));
         }
         if exec::saved::is_command(&request.recipe.story) {
-            return Some(exec::saved::story_of(request));
+            return Some(exec::saved::story_of(request).map(Into::into));
         }
-        names_story_file(&request.recipe.story).then(|| story_file::story_of(request))
+        names_story_file(&request.recipe.story).then(|| story_file::story_of(request).map(Into::into))
     }
 }
 

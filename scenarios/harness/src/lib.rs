@@ -37,23 +37,12 @@
 
 mod campaign;
 mod cli;
-pub mod cluster;
 mod diagnosis;
-mod faults;
-mod history;
 #[doc(hidden)]
 pub mod internal;
-mod outcome;
-mod recovery;
 mod report;
-mod run;
-mod runner;
-mod story;
 mod support;
-mod sweep;
 mod testing;
-pub mod weather;
-mod workloads;
 
 pub use stormglass_checker as checker;
 /// Makes `async fn name(stage: Stage)` a test, for `cargo test` and nextest.
@@ -76,16 +65,16 @@ pub use stormglass_checker as checker;
 /// The test program is also the command line for its stories: `cargo test --test NAME -- stormglass fuzz --time 1h`.
 // Not `test`, which would make `#[test]` ambiguous after `use stormglass::*`.
 pub use stormglass_macros::story;
+#[doc(inline)]
+pub use stormglass_runner::{
+    ActionCounts, Call, Client, History, Operations, ReadResult, Stage, Step, Tested, Verdict, Violation,
+    ViolationKind, Weather, WriteResult, cluster, lies, linearizable, maybe_cancel, use_fair_schedule,
+    weather,
+};
+use stormglass_runner::{faults, history, outcome, recovery, run, runner, story, sweep, workloads};
 pub use stormglass_sim as sim;
 
 pub use campaign::stored::{Finding, Outcome};
-pub use outcome::{ActionCounts, Operations, Tested, Verdict, Violation, ViolationKind};
-pub use story::cancellation::maybe_cancel;
-pub use story::clients::{Client, Step, use_fair_schedule};
-pub use story::history::{Call, History, linearizable};
-pub use story::kv_history::{ReadResult, WriteResult};
-pub use story::stage::Stage;
-pub use story::{Story, lies};
 pub use testing::check::check;
 pub use testing::seeds::Seeds;
-pub use weather::Weather;
+pub use testing::story::Story;

@@ -108,14 +108,15 @@ impl Command {
         let command = Command { omits_places: request.outputs.omits_places, ..self.clone() };
         let (shows_output, seed) = (request.outputs.shows_logs, request.recipe.seed);
         let steps = if self.steps.is_some() { MAX_STEPS } else { 1 };
-        let story =
+        let mut story =
             Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
-                .named(name)
-                .with_profile(StoryKind::Command)
                 .epoch(self.date.unwrap_or(self.day.unwrap_or(Config::default().epoch) + time_of_day(seed)))
                 .timeout(self.timeout)
                 .limit(self.deadline.saturating_add(Duration::from_secs(60)).saturating_mul(steps));
-        if self.is_swept() { story.branches(SharedStarts { seeds: 1, interleaved: 1 }) } else { story }
+        story.name = name;
+        story.kind = StoryKind::Command;
+        story.starts = self.is_swept().then_some(SharedStarts { seeds: 1, interleaved: 1 });
+        story
     }
 
     /// Lets the clock start when the certificates in its folder, arguments and variables are valid, unless it has a date.

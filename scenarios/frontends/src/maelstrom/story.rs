@@ -39,10 +39,9 @@ pub(crate) fn story(store: Store) -> Story {
     let limit =
         settings.time_limit + Duration::from_secs(3600) + Duration::from_millis(10 * settings.latency);
     let run = move |stage| run(stage, store.clone());
-    Story::new(name, "The nodes' answers satisfy the workload", run)
-        .with_profile(StoryKind::Maelstrom)
-        .requires_fair_schedule()
-        .limit(limit)
+    let mut story = Story::new(name, "The nodes' answers satisfy the workload", run);
+    story.kind = StoryKind::Maelstrom;
+    story.requires_fair_schedule().limit(limit)
 }
 
 pub(super) struct Test {

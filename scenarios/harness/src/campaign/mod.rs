@@ -28,6 +28,8 @@ pub(crate) mod reproduction;
 pub(crate) mod result;
 mod runs;
 mod schedules;
+#[cfg(test)]
+mod script_tests;
 mod shard;
 mod state;
 pub(crate) mod stored;

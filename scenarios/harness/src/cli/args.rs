@@ -1,5 +1,7 @@
 //! Parsers of arguments that several commands take.
 
+use std::collections::BTreeMap;
+
 use stormglass_sim::Seed;
 
 use crate::campaign::seed_of;
@@ -26,5 +28,24 @@ mod tests {
         assert_eq!((first_seed("417"), first_seed("0x1a1")), (Ok(417), Ok(417)));
         assert_eq!(first_seed("run-417"), Ok(1_440_363_442_909_572), "it must never change");
         assert!(first_seed(" ").unwrap_err().contains("empty"));
+    }
+}
+
+/// The option that pins settings.
+#[derive(clap::Args, Clone, Default)]
+pub(crate) struct PinnedSettings {
+    /// Give one of the story's settings this value, whatever the seed. May be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = pin, hide_short_help = true)]
+    setting: Vec<[String; 2]>,
+}
+
+fn pin(text: &str) -> Result<[String; 2], &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE, such as codec=zstd")?;
+    Ok([name.into(), value.into()])
+}
+
+impl PinnedSettings {
+    pub(crate) fn values(&self) -> BTreeMap<String, String> {
+        self.setting.iter().cloned().map(Into::into).collect()
     }
 }

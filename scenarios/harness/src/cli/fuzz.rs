@@ -17,7 +17,7 @@ use crate::campaign::{
     shard_of_environment,
 };
 use crate::faults::StrategyMix;
-use crate::outcome::{PinnedSettings, RunResult, names_story_file};
+use crate::outcome::{RunResult, names_story_file};
 use crate::report::{self, Overview, VerdictCounts};
 use crate::run::Catalog;
 use crate::run::inputs::changes::hash_of_variables;
@@ -77,7 +77,7 @@ pub struct FuzzCommand {
     #[arg(long, value_name = "NAMES", default_value = "mixed", help_heading = SEARCH_HEADING, hide_short_help = true)]
     strategy: StrategyMix,
     #[command(flatten)]
-    pins: PinnedSettings,
+    pins: super::args::PinnedSettings,
     /// Folder in which failed runs are saved
     ///
     /// It also stores the campaign's progress. Campaigns and their parts can share it.

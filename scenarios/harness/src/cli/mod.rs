@@ -45,9 +45,9 @@ use std::ffi::OsString;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
+use crate::Story;
 use crate::campaign::{Limits, serve};
 use crate::run::Catalog;
-use crate::story::Story;
 use crate::support::exit::USAGE;
 use crate::support::{CommandError, CommandResult, print_note};
 

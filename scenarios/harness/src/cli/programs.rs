@@ -68,8 +68,8 @@ impl ExecCampaign {
         cpu: Option<Duration>,
         reports: &ReportOptions,
     ) -> CommandResult<Self> {
-        let story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {})
-            .with_profile(StoryKind::Command);
+        let mut story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
+        story.kind = StoryKind::Command;
         let mut known = reports.known_failures()?.unwrap_or_default();
         // A known failure that is listed under the name of one program applies to all of them.
         for name in &names {

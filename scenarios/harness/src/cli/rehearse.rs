@@ -8,7 +8,7 @@ use clap::Args;
 use super::subject::RunArgs;
 use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, Recipe};
-use crate::outcome::{PinnedSettings, RunResult, Verdict};
+use crate::outcome::{RunResult, Verdict, pinning_options};
 use crate::report;
 use crate::run::Catalog;
 use crate::runner::REHEARSAL_SEED;
@@ -65,7 +65,7 @@ impl RehearseCommand {
             print_line(&wrapped(&text, 0))?;
             return Ok(Verdict::Undecided.exit_code());
         }
-        let settings = PinnedSettings::arguments(&with_faults.rules.settings.pinned);
+        let settings = pinning_options(&with_faults.rules.settings.pinned);
         let cpu_time = real_time(
             self.measure_cpu_time(Recipe { controls: Some(outcome.as_controls()), ..with_faults })?,
         );

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     fn catalog() -> Catalog {
-        let story = |name| Story::new(name, "c", |_| async {});
+        let story = |name| crate::Story::new(name, "c", |_| async {});
         Catalog::new(vec![
             story("kv/lost_reply").catches(["late-ack"]),
             story("kv/lock"),

@@ -5,7 +5,7 @@ import re
 import gdb
 
 # The sources of Rust, of dependencies, and of Stormglass itself.
-FOREIGN = re.compile(r"/(rustc|rustlib|rust/deps|registry/src)/|(^|/)(sim|checker|scenarios/harness)/src/")
+FOREIGN = re.compile(r"/(rustc|rustlib|rust/deps|registry/src)/|(^|/)(sim|checker|scenarios/runner|scenarios/harness)/src/")
 
 # gdb makes some thousand steps in a second.
 MAX_STEPS = 50_000

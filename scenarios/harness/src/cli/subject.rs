@@ -36,7 +36,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "NAMES", help_heading = "Variants", hide_short_help = true)]
     pub(super) strategy: Option<StrategyMix>,
     #[command(flatten)]
-    pub(super) pins: crate::outcome::PinnedSettings,
+    pub(super) pins: super::args::PinnedSettings,
     /// Use the programs and files recorded with a finding, or those now on the host [default: recorded, unless you
     /// have changed the story or your programs]
     #[arg(long, value_name = "WHICH", help_heading = "Variants", hide_short_help = true)]

@@ -8,7 +8,6 @@ use super::progress::Progress;
 use crate::campaign::{Recipe, RunRequest, Workers};
 use crate::outcome::{EXEC, RunOrigin, RunResult, StoryKind};
 use crate::report;
-use crate::story::Story;
 use crate::support::CommandResult;
 use crate::sweep::{SiteTrial, SiteTrials, SweepExtent};
 
@@ -39,7 +38,7 @@ impl ExecCampaign {
         let trials = Vec::from_iter(
             sites.iter().enumerate().flat_map(|(at, site)| site.trials.iter().map(move |it| (at, it))),
         );
-        self.story = Story::new(EXEC, CLAIM, |_| async {}).with_profile(StoryKind::Command);
+        self.story.claim = CLAIM;
         let most = self.plan.seeds.map_or(trials.len(), |most| trials.len().min(most as usize));
         let mut open = Vec::from_iter(sites.iter().map(|site| site.trials.len()));
         let (mut waiting, mut reserved) = ((0..most).peekable(), BTreeMap::<u64, VecDeque<usize>>::new());

@@ -11,7 +11,7 @@ use super::{command, tested, title};
 use crate::campaign::{
     CampaignPlan, CampaignResult, FailureRate, FailureReport, Rejection, Shard, StoryTally, Timer,
 };
-use crate::outcome::{PinnedSettings, Remark, Verdict};
+use crate::outcome::{Remark, Verdict, pinning_options};
 use crate::story::Story;
 use crate::support::{counted, shell_word};
 
@@ -77,7 +77,7 @@ impl<'a> Overview<'a> {
         let stories = result.stories.iter().map(story).collect();
         let unready = result.stories.iter().find(|tally| tally.needs_rehearsal());
         // The suggested command repeats the options that fixed the campaign's settings.
-        let pins = PinnedSettings::arguments(&result.plan.settings);
+        let pins = pinning_options(&result.plan.settings);
         let rehearse = unready.map(|tally| command(&format!("rehearse {}{pins}", shell_word(&tally.story))));
         let warnings = result.notices().collect();
         Overview { result, stories, warnings, rehearse, timer: None, corpus: None, sweep: None, resume: None }

@@ -224,7 +224,7 @@ pub(super) mod tests {
     }
 
     pub(in crate::report) fn result() -> CampaignResult {
-        let story = Story::new("kv/x", "c", |_| async {}).sometimes("a | retry").min_seeds(1);
+        let story = crate::Story::new("kv/x", "c", |_| async {}).sometimes("a | retry").min_seeds(1);
         let mut tally = StoryTally::new(&story);
         let violation = Violation::new("always", "x < 1 & stays", "50% went:\nx, then <y>");
         tally.count(&RunResult::lost("kv/x", 417, None, Verdict::Safety, violation));

@@ -63,7 +63,7 @@ fn faults_line(tested: &Tested) -> String {
 fn operations_line(tested: &Tested) -> String {
     let phases = [tested.before_storm, tested.during_storm, tested.after_storm];
     let [before, during, after] = phases
-        .map(|Operations { ok, failed, unknown }| format!("{ok} ok, {failed} failed, {unknown} unknown"));
+        .map(|Operations { ok, failed, unknown, .. }| format!("{ok} ok, {failed} failed, {unknown} unknown"));
     match phases.map(|phase| phase != Operations::default()) {
         [false, false, false] => "operations: none recorded".to_owned(),
         [true, false, false] => format!("operations: {before}"),
@@ -143,7 +143,7 @@ fn servers_line(tested: &Tested) -> Option<String> {
         servers.order_by_key(|(_, outcomes)| outcomes.ok);
     }
     let mut parts = Vec::new();
-    for (name, Operations { ok, failed, unknown }) in servers.iter().take(MAX_SERVERS) {
+    for (name, Operations { ok, failed, unknown, .. }) in servers.iter().take(MAX_SERVERS) {
         parts.push(format!("{name} {ok}/{failed}/{unknown}"));
     }
     if omitted > 0 {
@@ -152,7 +152,7 @@ fn servers_line(tested: &Tested) -> Option<String> {
     (servers.len() > 1).then(|| format!("requests (ok/failed/unknown): {}", parts.join(", ")))
 }
 
-fn action_line(name: &str, ActionCounts { ok, failed, unknown, struck }: ActionCounts) -> String {
+fn action_line(name: &str, ActionCounts { ok, failed, unknown, struck, .. }: ActionCounts) -> String {
     format!("action {name}: {ok} ok, {failed} failed, {unknown} unknown; a fault struck during {struck}")
 }
 
@@ -247,7 +247,8 @@ mod tests {
 
     #[test]
     fn a_note_says_that_it_is_about_some_runs() {
-        let tested = Tested { notes: [("it never succeeded".into(), 1)].into(), ..Tested::default() };
+        let mut tested = Tested::default();
+        tested.notes.insert("it never succeeded".into(), 1);
         assert_eq!(notes(&tested, 1), ["it never succeeded"]);
         assert_eq!(notes(&tested, 8), ["it never succeeded (in 1 of 8 runs)"]);
     }

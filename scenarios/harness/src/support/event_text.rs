@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::units::span;
+use super::span;
 
 pub(crate) fn event(line: &Value) -> String {
     let text = |name: &str| match &line[name] {

@@ -3,8 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
-use super::error::{CommandError, CommandResult};
-use super::wrap::wrapped_error;
+use super::{CommandError, CommandResult, wrapped_error};
 
 /// Exit code for invalid arguments or input.
 pub const USAGE: u8 = 64;

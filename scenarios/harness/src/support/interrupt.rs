@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use stormglass_sim::time::sleep;
 
-use super::wall::Stopwatch;
+use super::Stopwatch;
 
 const SIGNALS: &[c_int] = &[
     libc::SIGINT,

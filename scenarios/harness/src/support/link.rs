@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::error::CommandError;
+use super::CommandError;
 
 /// Returns a `file:` URL, which terminals show as a link.
 pub(crate) fn link(path: &Path) -> Result<String, CommandError> {

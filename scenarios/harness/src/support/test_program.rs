@@ -11,6 +11,7 @@ use std::sync::OnceLock;
 use super::cargo_build::CargoBuild;
 use super::os::os_string;
 use super::shell_word;
+use crate::runner::CRATES_UNDER_TEST;
 
 /// The environment variable that passes a Stormglass command's arguments to the test binary.
 const VARIABLE: &str = "STORMGLASS_COMMAND";
@@ -54,7 +55,16 @@ impl TestProgram {
 
     /// Registers this test as the entry point for workers and commands, unless another test is registered already.
     pub(crate) fn adopt(&'static self) {
-        CURRENT.get_or_init(|| self);
+        CURRENT.get_or_init(|| {
+            let own = [self.crate_name().to_owned(), self.package.unwrap_or_default().replace('-', "_")];
+            let is_under_test = |name: &String| !name.is_empty() && !name.starts_with("stormglass_");
+            _ = CRATES_UNDER_TEST.set(own.into_iter().filter(is_under_test).collect());
+            self
+        });
+    }
+
+    fn crate_name(&self) -> &'static str {
+        self.path.split("::").next().unwrap_or(self.path)
     }
 
     /// Returns the name by which the test runner knows the test.
@@ -63,7 +73,7 @@ impl TestProgram {
     }
 
     pub(crate) fn target(&self) -> CargoTarget {
-        let of_crate = self.path.split("::").next().unwrap_or(self.path);
+        let of_crate = self.crate_name();
         // The name of a crate has underscores where that of its file has hyphens.
         let of_file = self.file.split(['/', '\\', '.']).rfind(|part| part.replace('-', "_") == of_crate);
         match self.binary {

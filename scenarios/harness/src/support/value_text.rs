@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use stormglass_sim::{Config, text};
 
-pub(crate) use super::terminal::cut;
+pub(crate) use super::cut;
 
 /// The maximum nesting depth that is parsed. Deeper brackets count as plain text.
 const MAX_DEPTH: usize = 24;

@@ -136,14 +136,13 @@ pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
     let recoveries = setup.storm.recovery * (most_nodes as u32 + 2);
     // A story may fix the time scale, however long its storm is.
     let limit = 200 * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
-    let story = Story::new("file", claim, run)
-        .named(&setup.name)
-        .with_profile(StoryKind::StoryFile)
-        .setup_faults(forming::setup_faults(setup))
-        .allows_early_faults(forming::allows_early_faults(setup))
-        .limit(limit)
-        .timeout(setup.timeout);
-    let story = setup.date.into_iter().fold(story, Story::epoch).branches(start::seeds(setup));
+    let mut story = Story::new("file", claim, run).limit(limit).timeout(setup.timeout);
+    story.name = &setup.name;
+    story.kind = StoryKind::StoryFile;
+    story.setup_faults = forming::setup_faults(setup);
+    story.allows_early_faults = forming::allows_early_faults(setup);
+    story.starts = Some(start::seeds(setup));
+    let story = setup.date.into_iter().fold(story, Story::epoch);
     if setup.progress.is_none() { story } else { story.requires_fair_schedule() }
 }
 

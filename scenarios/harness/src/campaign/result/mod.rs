@@ -242,7 +242,7 @@ mod tests {
     fn a_campaign_of_all_stories_names_what_no_run_reached() {
         let never_called = || stormglass_sim::reachable!("a line that no story has");
         _ = never_called;
-        let story = |name| Story::new(name, "c", |_| async {}).min_seeds(1);
+        let story = |name| Story::from(crate::Story::new(name, "c", |_| async {}).min_seeds(1));
         let all = [story("kv/x"), story("kv/y")];
         let line = format!("a line that no story has ({})", module_path!());
         let names =

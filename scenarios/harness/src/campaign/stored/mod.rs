@@ -1,9 +1,8 @@
-//! The JSON of runs and findings, the readers of its earlier formats, and its public views [`Outcome`] and [`Finding`].
+//! The JSON of findings, the readers of its earlier formats, and its public views [`Outcome`] and [`Finding`].
 //!
 //! The harness itself works with [`RunResult`](crate::outcome::RunResult).
 
 mod finding;
-mod json;
 mod outcome;
 #[cfg(test)]
 mod tests;

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use serde_json::{Value, from_slice, to_value};
+use serde_json::{Value, from_slice, from_value, json, to_value};
 
-use super::{FINDING_FORMAT, Finding};
+use super::{FINDING_FORMAT, Finding, Outcome};
 use crate::campaign::state::CampaignState;
 use crate::campaign::{Attachments, CampaignResult, SavedRun};
+use crate::outcome::{Failure, FailureSignature, MissingEvidence, RunResult, StoryKind, Verdict, Violation};
 
 fn files_below(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
@@ -93,4 +94,52 @@ fn results_and_states_of_campaigns_keep_all_their_keys() {
         all_lost.extend(lost(&stored, &to_value(state).unwrap(), &path.display().to_string()));
     }
     assert!(all_lost.is_empty(), "{all_lost:#?}");
+}
+
+fn result() -> RunResult {
+    let anomaly = |class: &str| FailureSignature::Anomaly { class: class.into(), fate: None };
+    let history = Failure::new(Verdict::Safety, Violation::new("history", "c", "w"));
+    let mut run = RunResult::lost("kv/x", u64::MAX, Some("b"), Verdict::Safety, history.violation.clone());
+    run.failures = vec![
+        history.clone().identified_as(anomaly("G2")),
+        Failure { former: Some(anomaly("G")), ..history.identified_as(anomaly("G0")) },
+        Failure::new(Verdict::Liveness, Violation::new("converges", "it ends", "it does not")),
+    ];
+    run.failures[2].details.fault = Some("crashes".into());
+    run.rules.known.insert("0123456789".into());
+    run.tested.restarts = 2;
+    RunResult {
+        digest: Some(u64::MAX - 1),
+        gaps: vec![MissingEvidence::NoRead],
+        profile: StoryKind::Executables,
+        ..run
+    }
+}
+
+#[test]
+fn a_result_survives_json_and_the_public_outcome() {
+    let json = to_value(result()).unwrap();
+    assert_eq!(json["digest"], "0xfffffffffffffffe");
+    assert_eq!(json["identities"][1], json!({"kind": "anomaly", "class": "G0"}));
+    assert!(json["profile"] == "executables" && json["seen"].is_null(), "{json}");
+    let outcome: Outcome = from_value(json).unwrap();
+    assert_eq!((outcome.fall.as_ref(), outcome.tested().restarts), (result().violation(), 2));
+    assert_eq!(from_value::<RunResult>(to_value(outcome).unwrap()).unwrap(), result());
+}
+
+#[test]
+fn the_public_outcome_names_the_options_of_its_run() {
+    let mut run = RunResult { seed: 3, has_explicit_schedule: true, ..result() };
+    run.rules.strategy = "walk".parse().unwrap();
+    let outcome: Outcome = from_value(to_value(run).unwrap()).unwrap();
+    assert_eq!(outcome.reference(), "kv/x:3:b --schedule random --strategy walk");
+}
+
+#[test]
+fn an_earlier_outcome_has_a_failure_for_each_identity_and_a_damaged_one_is_refused() {
+    let mut json = to_value(result()).unwrap();
+    json.as_object_mut().unwrap().remove("failures");
+    assert_eq!(from_value::<RunResult>(json.clone()).unwrap().identities(), result().identities());
+    json.as_object_mut().unwrap().remove("fall");
+    assert!(from_value::<RunResult>(json).is_err());
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::outcome::Violation;
 
 fn story() -> Story {
-    Story::new("kv/x", "c", |_| async {}).sometimes("a retry").min_seeds(3)
+    crate::Story::new("kv/x", "c", |_| async {}).sometimes("a retry").min_seeds(3).into()
 }
 
 fn failed(seed: u64, claim: &str) -> RunResult {

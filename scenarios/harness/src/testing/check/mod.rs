@@ -16,13 +16,13 @@ use stormglass_sim::{Seed, World};
 
 use self::call::CheckCall;
 use super::seeds::{SEED_VARIABLE, Seeds, is_replay};
+use super::story::Story;
 use super::tally;
 use crate::campaign::{KnownFailures, StoryTally};
 use crate::outcome::RunResult;
 use crate::report::{headline, witness};
 use crate::run::Recipe;
 use crate::runner::{Runner, TestHost};
-use crate::story::Story;
 use crate::support::cargo_build::CargoBuild;
 use crate::support::printable;
 use crate::support::test_program::{CARGO, test_command};

@@ -15,8 +15,8 @@ use std::sync::OnceLock;
 
 pub use self::function::TestFunction;
 pub use self::settings::Settings;
+use crate::Story;
 use crate::outcome::Verdict;
-use crate::story::Story;
 use crate::support::ci_log::inert;
 use crate::support::test_program::TestProgram;
 use crate::support::{CommandError, CommandResult, print_note};

@@ -13,7 +13,7 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use stormglass_checker::Sort;
 
 use super::{Settings, StoryTest};
-use crate::story::Story;
+use crate::Story;
 use crate::support::exit::report_error;
 use crate::support::test_program::{self, KEYWORD, OPTION};
 use crate::support::{CommandError, os};

@@ -6,8 +6,8 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use super::function::TestFunction;
+use crate::Story;
 use crate::campaign::{KnownFailures, Limits, Schedules, TimeBudget};
-use crate::story::Story;
 use crate::story::rules::{NO_WORKERS, StoryRules};
 use crate::support::{date, duration};
 
@@ -218,10 +218,11 @@ impl Settings {
             story.own_schedule = Some(schedule);
         }
         // Such a test may measure durations, so a campaign must not give it a schedule that delays events.
-        if matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo)) {
-            story = story.keeps_fair_schedule();
-        }
-        story.of_test(self.native)
+        // Preempted threads may still stall, since that is the purpose of a build with preemption points.
+        story.requires_fair_schedule =
+            matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo));
+        story.mark_as_test(self.native);
+        story
     }
 }
 

@@ -1,0 +1,249 @@
+//! Makes the rehearsals from which a seed gets its [`Controls`].
+//!
+//! All seeds of a story file share them if they have the same settings. A story in Rust may draw any setting at any time,
+//! so all its seeds begin with the same ones. They may not fit a seed whose settings build another system, or whose work
+//! uses up a resource, and they lack the errors of the requests that it has drawn. Such a seed gets controls of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::merge::{Excuse, is_final};
+use super::{Host, Runner, SeedRun, attempts};
+use crate::outcome::{
+    Answer, Confidence, Controls, DiskUse, Experiment, Failure, FailureSignature, Health, LoadSample,
+    RehearsalPlan, RehearsalStep, RunResult, StoryKind, excerpt,
+};
+use crate::run::{RunRequest, start};
+use crate::story::Story;
+use crate::story::starts::SetupFaults;
+use crate::weather::conditions::Condition;
+
+/// The seed of the rehearsal that all seeds share.
+pub const REHEARSAL_SEED: u64 = 1;
+
+const MAX_CACHED: usize = 1000;
+
+/// What a rehearsal has shown.
+#[derive(Clone)]
+pub(super) struct Rehearsed {
+    controls: Controls,
+    /// The keys of its failures, whether they are known or not.
+    failures: BTreeSet<String>,
+    is_complete: bool,
+    is_cut_short: bool,
+    /// Whether a server has died of what can only be a bug.
+    has_crashed: bool,
+}
+
+impl Rehearsed {
+    fn of(run: &RunResult) -> Self {
+        Self {
+            controls: run.as_controls(),
+            failures: run.failures.iter().map(|failure| failure.key()).collect(),
+            is_complete: run.is_complete(),
+            is_cut_short: run.is_cut_short() || run.digest.is_none(),
+            has_crashed: run.failures.iter().any(|failure| match &failure.identity {
+                FailureSignature::Signal { .. } | FailureSignature::Sanitizer { .. } => true,
+                FailureSignature::Exit { origin, .. } => origin.is_bug(),
+                _ => false,
+            }),
+        }
+    }
+}
+
+impl<H: Host> Runner<H> {
+    /// Gives a request the shared controls that it lacks. They come from the story without a planted bug or mutant.
+    pub(super) fn add_controls(&mut self, story: &Story, request: &mut RunRequest) {
+        let shared = |settings: &BTreeMap<String, String>, plan| {
+            let mut shared = request.rehearsed(REHEARSAL_SEED, plan);
+            shared.recipe.rules.settings.pinned.clone_from(&request.recipe.rules.settings.pinned);
+            shared.recipe.rules.settings.recalled.clone_from(settings);
+            (shared.recipe.bug, shared.recipe.mutant) = (None, None);
+            shared
+        };
+        let mut controls =
+            request.recipe.controls.clone().unwrap_or_else(|| {
+                self.rehearse(shared(&BTreeMap::new(), RehearsalPlan::default())).controls
+            });
+        if story.profile() == StoryKind::StoryFile && !controls.settings.is_empty() {
+            let drawn = attempts::drawn_settings(&mut self.host, request);
+            if !drawn.is_empty() && drawn != controls.settings {
+                controls = self.rehearse(shared(&drawn, RehearsalPlan::default())).controls;
+            }
+        }
+        let disturbs_setup = match story.setup_faults {
+            SetupFaults::Never => false,
+            SetupFaults::InSomeSeeds => start::may_have_early_faults(&request.recipe),
+            SetupFaults::Always => true,
+        };
+        if disturbs_setup && controls.repeats_setup.is_none() {
+            let twice = self.rehearse(shared(
+                &controls.settings,
+                RehearsalPlan { repeats_setup: true, ..Default::default() },
+            ));
+            let once = (!twice.failures.is_empty())
+                .then(|| self.rehearse(shared(&controls.settings, RehearsalPlan::default())));
+            controls.repeats_setup = Some(match once {
+                Some(once) if once.is_cut_short || twice.is_cut_short => Answer::Unknown,
+                Some(once) if !twice.failures.is_subset(&once.failures) => Answer::No,
+                _ if twice.is_complete => Answer::Yes,
+                _ => Answer::Unknown,
+            });
+        }
+        if controls.disk_use() == DiskUse::Writes
+            && controls.survives_outage.is_none()
+            && start::may_draw(&request.recipe, Condition::AllDown)
+        {
+            let plan = RehearsalPlan { crashes_all: true, ..Default::default() };
+            let outage = self.rehearse(shared(&controls.settings, plan));
+            // A store that lives in memory may lose its data. A crash is no such sign, and the seeds must find it.
+            controls.survives_outage =
+                Some(if outage.has_crashed { Answer::Yes } else { outage.controls.passes });
+        }
+        request.recipe.controls = Some(controls);
+    }
+
+    /// Returns the controls for a repetition of `run`, and its excuse, unless the shared controls fit it.
+    pub(super) fn own_controls(
+        &mut self,
+        request: &RunRequest,
+        run: &mut RunResult,
+    ) -> Option<(Controls, Option<Excuse>)> {
+        let (shared, doubts) = (run.controls.clone(), run.examination.suspicions.clone());
+        let has_new_failure = run.failures.iter().any(|failure| !run.rules.knows(failure));
+        let has_intruded = has_new_failure && (doubts.has_redirected || !doubts.repeated.is_empty());
+        if is_final(run, Some(&Excuse::FailsWithoutFaultsToo { has_intruded })) {
+            return None;
+        }
+        let mut own = shared.clone();
+        if run.settings != shared.settings && (has_intruded || !doubts.shortfalls.is_empty()) {
+            own = self.rehearse(like(request, run, REHEARSAL_SEED, RehearsalPlan::default())).controls;
+        }
+        // Before an outage counts, the seed itself is rehearsed, with at least as much work.
+        if !doubts.shortfalls.is_empty() && (own.baseline.is_none() || own.exceeds(&doubts.shortfalls)) {
+            let actions = run.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
+            let plan = RehearsalPlan { actions, operations: doubts.successes, ..Default::default() };
+            own = self.rehearse(like(request, run, request.recipe.seed, plan)).controls;
+            if own.baseline.is_none() && shared.baseline.is_none() {
+                run.examination.suspicions.has_unexamined_errors = true;
+            }
+        }
+        let is_unrepeatable = |name: &String| own.baseline.as_ref().is_some_and(|it| !it.is_repeatable(name));
+        let has_intruded = has_intruded
+            && (doubts.has_redirected && own.passes == Answer::No
+                || doubts.repeated.iter().any(is_unrepeatable));
+        let demands_more = |one: &Controls, other: &Controls| {
+            doubts.shortfalls.chunks(1).any(|found| one.exceeds(found) && !other.exceeds(found))
+        };
+        let is_excused = has_intruded || own.baseline.is_some() && demands_more(&shared, &own);
+        let excuse = is_excused.then_some(Excuse::FailsWithoutFaultsToo { has_intruded });
+        let differs = is_excused || demands_more(&own, &shared);
+        let load = self.load_in_doubt(request, run);
+        if is_final(run, excuse.as_ref()) || !differs && load.is_empty() {
+            return None;
+        }
+        let mut controls = if differs {
+            Controls { repeats_setup: shared.repeats_setup, survives_outage: shared.survives_outage, ..own }
+        } else {
+            shared
+        };
+        // The repetition must have the same faults.
+        controls.baseline.iter_mut().for_each(|baseline| baseline.disk_use = run.controls.disk_use());
+        if !load.is_empty() {
+            controls.baseline.get_or_insert_default().load = load;
+        }
+        Some((controls, excuse))
+    }
+
+    /// Returns a sample without faults for each class of requests that seems to have more errors in `run`, and for
+    /// which that has not waited.
+    pub(super) fn load_in_doubt(&mut self, request: &RunRequest, run: &mut RunResult) -> Vec<LoadSample> {
+        let awaited = run.controls.baseline.as_ref().map_or(&[][..], |baseline| &baseline.load);
+        let mut samples = run.examination.suspicions.load.clone();
+        samples
+            .retain(|after| !is_final(run, None) && awaited.iter().all(|before| before.class != after.class));
+        let mut measure = |seed, classes, warm_up| {
+            let plan = RehearsalPlan {
+                experiment: Some(Experiment::Load { classes, warm_up }),
+                ..Default::default()
+            };
+            self.rehearse(like(request, run, seed, plan)).controls.baseline.unwrap_or_default().load
+        };
+        let compare = |after: &LoadSample, rehearsed: &[LoadSample]| {
+            let before = rehearsed.iter().find(|before| before.class == after.class);
+            before.map_or(Health::NoEvidence, |before| after.compared_with(before, Confidence::Hint))
+        };
+        samples.retain(|after| {
+            compare(after, &measure(REHEARSAL_SEED, vec![after.class.clone()], 0)) != Health::Healthy
+        });
+        let Some(earlier) = samples.iter().map(|sample| sample.earlier).max() else { return Vec::new() };
+        let mut classes = Vec::new();
+        for sample in &samples {
+            if !classes.contains(&sample.class) {
+                classes.push(sample.class.clone());
+            }
+        }
+        let mut own = measure(request.recipe.seed, classes, 2 * earlier);
+        if samples.iter().any(|after| compare(after, &own) == Health::NoEvidence) {
+            run.examination.suspicions.has_unexamined_errors = true;
+        }
+        samples.retain(|after| compare(after, &own) == Health::Broken);
+        own.retain(|before| samples.iter().any(|after| after.class == before.class));
+        own
+    }
+
+    fn rehearse(&mut self, request: RunRequest) -> Rehearsed {
+        let key = serde_json::to_string(&request).expect("a rehearsal has no paths");
+        if !self.rehearsals.contains_key(&key) {
+            let rehearsed = Rehearsed::of(&self.execute(request).result);
+            if self.rehearsals.len() == MAX_CACHED {
+                self.rehearsals.clear();
+            }
+            self.rehearsals.insert(key.clone(), rehearsed);
+        }
+        self.rehearsals[&key].clone()
+    }
+
+    /// Makes a rehearsal for the user, and adds to its report the findings of the experiments that it asks for.
+    pub(super) fn rehearse_with_experiments(&mut self, request: RunRequest) -> SeedRun {
+        use FailureSignature::{Assertion, Exit, Sanitizer, Signal};
+        let mut rehearsal = self.execute(request.clone());
+        let report = &mut rehearsal.result.examination.rehearsal;
+        for experiment in std::mem::take(&mut report.experiments) {
+            request.announce("the rehearsal starts again, for a step that could harm the system");
+            let step = match experiment {
+                Experiment::CutOff => "a replica is cut off",
+                Experiment::LargeRequests => "large requests",
+                Experiment::Load { .. } => "ordinary requests",
+            };
+            let mut trial = request.clone();
+            trial.recipe.rehearsal =
+                Some(RehearsalPlan { experiment: Some(experiment), ..Default::default() });
+            let run = self.execute(trial).result;
+            let found = run.examination.rehearsal;
+            report.obstacle = report.obstacle.take().or(found.obstacle);
+            report.warnings.extend(found.warnings);
+            let is_crash = |it: &&Failure| {
+                matches!(it.identity, Exit { .. } | Signal { .. } | Sanitizer { .. } | Assertion { .. })
+            };
+            if let Some(crash) = run.failures.iter().find(is_crash) {
+                let answer =
+                    excerpt(crash.violation.witness.lines().next().unwrap_or(&crash.violation.claim));
+                // A correct server may quit when it is cut off, or gets too large a request, but it does not crash.
+                if !matches!(crash.identity, Exit { .. }) && rehearsal.result.failures.is_empty() {
+                    rehearsal.result.failures.push(crash.clone());
+                    rehearsal.result.verdict = crash.verdict;
+                }
+                report.transcript.push(RehearsalStep { request: step.into(), answer, ok: false });
+            }
+            report.transcript.extend(found.transcript);
+        }
+        rehearsal
+    }
+}
+
+/// Returns the request of a rehearsal that has the settings of `run`.
+fn like(request: &RunRequest, run: &RunResult, seed: u64, plan: RehearsalPlan) -> RunRequest {
+    let mut rehearsal = request.rehearsed(seed, plan);
+    rehearsal.recipe.rules.settings.recalled.clone_from(&run.settings);
+    rehearsal
+}
