@@ -30,8 +30,8 @@ enum Part {
 }
 
 /// The crates that go to the registry. The command needs dozens more, so it ships as an archive and a wheel.
-const PUBLISHED: [&str; 4] =
-    ["stormglass-checker", "stormglass-harness", "stormglass-macros", "stormglass-sim"];
+const PUBLISHED: [&str; 5] =
+    ["stormglass-checker", "stormglass-harness", "stormglass-macros", "stormglass-runner", "stormglass-sim"];
 
 /// The test of the new project. `sometimes!` must not put warnings into it.
 const TEST: &str = r#"#![deny(warnings)]

@@ -21,11 +21,11 @@ fn features(selection: &str) -> BTreeSet<(String, String)> {
 #[test]
 fn axum_and_reqwest_add_no_feature_below_the_simulator() {
     let below = features("-e normal,build -p stormglass-sim");
-    let enabled = features("-e normal,build -p stormglass-harness");
+    let enabled = features("-e normal,build -p stormglass-runner");
     let services =
         features("--manifest-path scenarios/external/crates/services/Cargo.toml --no-default-features");
     assert!(services.iter().any(|(name, _)| name.starts_with("axum ")), "{services:?}");
     let is_below = |name: &String| below.iter().any(|(other, _)| other == name);
     let added = Vec::from_iter(services.difference(&enabled).filter(|(name, _)| is_below(name)));
-    assert!(added.is_empty(), "enable these in scenarios/harness/Cargo.toml: {added:?}");
+    assert!(added.is_empty(), "enable these in scenarios/runner/Cargo.toml: {added:?}");
 }

@@ -18,7 +18,8 @@ const FRAMEWORK_TARGETS: &str = "--test checker --test guard --test portable --t
 const COMMAND_TARGETS: &str = "--test library --test stories";
 
 /// The packages of `FRAMEWORK_TARGETS`. xtask has no such tests, but gives rustix the features that it has in the demo.
-const FRAMEWORK: &str = "-p stormglass-sim -p stormglass-checker -p stormglass-harness -p xtask";
+const FRAMEWORK: &str =
+    "-p stormglass-sim -p stormglass-checker -p stormglass-runner -p stormglass-harness -p xtask";
 
 /// The package of `COMMAND_TARGETS`, as `cargo demo` builds it.
 const DEMO: &str = "--package stormglass --no-default-features --features mapreduce,raft,shardkv";

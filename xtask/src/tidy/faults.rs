@@ -4,15 +4,15 @@ use super::Violation;
 use super::source::{code, line_of};
 use super::tree::Tree;
 
-const FAULTS: &str = "scenarios/harness/src/faults/";
+const FAULTS: &str = "scenarios/runner/src/faults/";
 
 /// The other code that asks for faults.
 const CALLERS: [&str; 6] = [
-    "scenarios/harness/src/story/context/faults/durability.rs",
-    "scenarios/harness/src/story/context/faults/mod.rs",
-    "scenarios/harness/src/story/context/faults/storm.rs",
-    "scenarios/harness/src/story/faults.rs",
-    "scenarios/harness/src/weather/partition.rs",
+    "scenarios/runner/src/story/context/faults/durability.rs",
+    "scenarios/runner/src/story/context/faults/mod.rs",
+    "scenarios/runner/src/story/context/faults/storm.rs",
+    "scenarios/runner/src/story/faults.rs",
+    "scenarios/runner/src/weather/partition.rs",
     "scenarios/frontends/src/maelstrom/nemesis.rs",
 ];
 

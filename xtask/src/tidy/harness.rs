@@ -1,4 +1,5 @@
-//! Keeps the harness readable: each type has a name of its own, and the modules of each folder form layers.
+//! Keeps the runner and the harness readable: together they do not grow, each type has a name of its own, and the
+//! modules of each folder form layers.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,10 @@ use super::modules::{Imports, cycle};
 use super::source::{code, heads, line_of, words};
 use super::tree::{File, Tree};
 
-const HARNESS: &str = "scenarios/harness/src/";
+const SOURCES: [&str; 2] = ["scenarios/runner/src/", "scenarios/harness/src/"];
+
+/// The most lines that the Rust files in [`SOURCES`] may have together. Lower it when you delete code.
+const MAX_LINES: usize = 80_000;
 
 /// A file that is compiled instead of another one, and defines the same types.
 const ALTERNATIVE: &str = "support/os/windows.rs";
@@ -15,15 +19,29 @@ const ALTERNATIVE: &str = "support/os/windows.rs";
 /// The path of a module or an item, without `crate`.
 type ItemPath = Vec<String>;
 
-/// Returns the files of the harness, each with its path in that crate.
-fn files(tree: &Tree) -> impl Iterator<Item = (&File, &str)> {
-    tree.rust().filter_map(|file| Some((file, file.path.strip_prefix(HARNESS)?)))
+/// Returns the files below `source`, each with its path in that folder.
+fn files<'a>(tree: &'a Tree, source: &'a str) -> impl Iterator<Item = (&'a File, &'a str)> {
+    tree.rust().filter_map(move |file| Some((file, file.path.strip_prefix(source)?)))
+}
+
+fn all_files(tree: &Tree) -> impl Iterator<Item = (&File, &str)> {
+    SOURCES.iter().flat_map(|source| files(tree, source))
+}
+
+pub(super) fn the_sum_of_lines_is_held(tree: &Tree) -> Vec<Violation> {
+    let lines: usize = all_files(tree).map(|(file, _)| file.lines()).sum();
+    Vec::from_iter((lines > MAX_LINES).then(|| Violation {
+        path: SOURCES.join(" and "),
+        line: 0,
+        what: format!("have {lines} lines, but the limit is {MAX_LINES}"),
+        remedy: "delete what the new code replaces, or a feature that finds no bug of its own",
+    }))
 }
 
 pub(super) fn type_names_are_unique(tree: &Tree) -> Vec<Violation> {
     let mut defined_in = BTreeMap::new();
     let mut found = Vec::new();
-    for (file, path) in files(tree).filter(|(_, path)| *path != ALTERNATIVE) {
+    for (file, path) in all_files(tree).filter(|(_, path)| *path != ALTERNATIVE) {
         let text = code(&file.text);
         for keyword in ["struct", "enum", "trait", "type"] {
             for at in words(&text, keyword) {
@@ -49,9 +67,13 @@ pub(super) fn type_names_are_unique(tree: &Tree) -> Vec<Violation> {
 
 /// Finds the modules of one folder that import each other. They may all use what their `mod.rs` defines.
 pub(super) fn no_cycles_within_folders(tree: &Tree) -> Vec<Violation> {
+    SOURCES.iter().flat_map(|source| cycles_below(tree, source)).collect()
+}
+
+fn cycles_below(tree: &Tree, source: &str) -> Vec<Violation> {
     let mut used: BTreeMap<ItemPath, Vec<ItemPath>> = BTreeMap::new();
     for (file, path) in
-        files(tree).filter(|(_, path)| !path.ends_with("tests.rs") && !path.contains("/tests/"))
+        files(tree, source).filter(|(_, path)| !path.ends_with("tests.rs") && !path.contains("/tests/"))
     {
         let module: ItemPath =
             path.trim_end_matches(".rs").trim_end_matches("/mod").split('/').map(String::from).collect();
@@ -68,7 +90,7 @@ pub(super) fn no_cycles_within_folders(tree: &Tree) -> Vec<Violation> {
             }
         }
     }
-    folders.iter().filter_map(|(folder, imports)| cycle(&format!("{HARNESS}{folder}"), imports)).collect()
+    folders.iter().filter_map(|(folder, imports)| cycle(&format!("{source}{folder}"), imports)).collect()
 }
 
 /// Returns the path of an item that its module has only imported from a module below it.
@@ -109,8 +131,17 @@ mod tests {
     use crate::tidy::caught;
 
     #[test]
+    fn both_crates_count_towards_the_limit() {
+        let half = "x\n".repeat(MAX_LINES / 2 + 1);
+        let found = |second| {
+            caught(the_sum_of_lines_is_held, &[("scenarios/runner/src/a.rs", &half), (second, &half)]).len()
+        };
+        assert_eq!((found("scenarios/harness/src/b.rs"), found("sim/src/b.rs")), (1, 0));
+    }
+
+    #[test]
     fn a_shared_name_is_found() {
-        let first = ("scenarios/harness/src/a.rs", "struct Plan;\nimpl A for B {\n    type Item = ();\n}");
+        let first = ("scenarios/runner/src/a.rs", "struct Plan;\nimpl A for B {\n    type Item = ();\n}");
         let with = |path, text| caught(type_names_are_unique, &[first, (path, text)]);
         let second = "scenarios/harness/src/b.rs";
         for text in ["pub(crate) enum Plan {}", "    struct Plan<T>(T);", "trait Plan {}", "type Plan = ();"]

@@ -5,10 +5,11 @@ use super::source::{code, line_of, words};
 use super::tree::{File, Tree};
 
 /// The folders of the framework, each with the crates of this project that it may depend on.
-const FRAMEWORK: [(&str, &[&str]); 7] = [
+const FRAMEWORK: [(&str, &[&str]); 8] = [
     ("sim", &[]),
     ("checker", &[]),
-    ("scenarios/harness", &["sim", "checker", "macros"]),
+    ("scenarios/runner", &["sim", "checker"]),
+    ("scenarios/harness", &["sim", "checker", "runner", "macros"]),
     ("scenarios/check", &["sim", "checker", "harness"]),
     // Its tests depend on it, to turn on its feature.
     ("scenarios/frontends", &["sim", "checker", "harness", "check", "frontends"]),
@@ -39,7 +40,7 @@ fn may_depend(folder: &str, name: &str) -> bool {
     match FRAMEWORK.iter().find(|(known, _)| *known == folder) {
         Some((_, allowed)) => allowed.contains(&name),
         None if folder == "scenarios/builtin/kit" => ["sim", "checker", "harness", "base"].contains(&name),
-        None => !folder.starts_with("systems") || !matches!(name, "harness" | "frontends" | "kit"),
+        None => !folder.starts_with("systems") || !matches!(name, "runner" | "harness" | "frontends" | "kit"),
     }
 }
 

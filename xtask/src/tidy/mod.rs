@@ -28,9 +28,10 @@ use crate::root;
 #[derive(clap::Args)]
 pub(crate) struct Tidy {}
 
-const RULES: [fn(&Tree) -> Vec<Violation>; 22] = [
+const RULES: [fn(&Tree) -> Vec<Violation>; 23] = [
     faults::faults_pass_the_injector,
     harness::no_cycles_within_folders,
+    harness::the_sum_of_lines_is_held,
     harness::type_names_are_unique,
     layers::dependencies_point_down,
     layers::every_test_is_built,

@@ -6,11 +6,12 @@ use super::Violation;
 use super::source::{code, heads, words};
 use super::tree::{File, Tree};
 
-const CRATES: [&str; 7] = [
+const CRATES: [&str; 8] = [
     "sim",
     "scenarios/check",
     "checker",
     "systems/base",
+    "scenarios/runner",
     "scenarios/harness",
     "scenarios/frontends",
     "scenarios/builtin/kit",

@@ -57,12 +57,13 @@ const PARAPHRASES: [(&str, &str); 24] = [
 ];
 
 /// The folders of the framework's crates.
-const FRAMEWORK: [&str; 7] = [
+const FRAMEWORK: [&str; 8] = [
     "scenarios/check/",
     "scenarios/frontends/",
     "checker/",
     "scenarios/mutants/",
     "scenarios/harness/",
+    "scenarios/runner/",
     "sim/",
     "xtask/",
 ];

@@ -4,7 +4,7 @@
 use super::Violation;
 use super::tree::{File, Tree};
 
-const TABLE: &str = "scenarios/harness/src/outcome/remarks.rs";
+const TABLE: &str = "scenarios/runner/src/outcome/remarks.rs";
 const PAGE: &str = "docs/reference/passes.md";
 
 /// Returns the line number and the name of each remark.

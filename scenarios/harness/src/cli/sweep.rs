@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::programs::{ExecCampaign, millis};
 use super::progress::Progress;
 use crate::campaign::{Recipe, RunRequest, Workers};
-use crate::outcome::{EXEC, RunOrigin, RunResult, StoryKind};
+use crate::outcome::{RunOrigin, RunResult};
 use crate::report;
 use crate::support::CommandResult;
 use crate::sweep::{SiteTrial, SiteTrials, SweepExtent};

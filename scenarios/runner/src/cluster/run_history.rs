@@ -1,8 +1,6 @@
 //! Records the history of a simulated cluster test: stamps each call and reply with virtual time, shows it in the
 //! trace, and has the whole checked after the final reads.
 
-#![expect(missing_docs, reason = "only the front ends use it")]
-
 use std::cell::{Cell, Ref, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;

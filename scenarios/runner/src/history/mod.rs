@@ -4,8 +4,6 @@
 //! them build `read_back` (lost writes), `symptoms` (the kind of a violation) and `dispute` (its explanation in
 //! reports). `workloads/checking/` joins these parts into the check of a whole history.
 
-#![expect(missing_docs, reason = "only the front ends use it, and clap would print some comments")]
-
 pub(crate) mod access;
 mod balances;
 mod built_in;

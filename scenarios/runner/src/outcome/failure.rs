@@ -17,7 +17,7 @@ pub struct Failure {
     /// The signature, which distinguishes this failure from others.
     pub identity: FailureSignature,
     /// The anomaly that the checker has named, if this failure is the loss that has caused it.
-    pub(crate) former: Option<FailureSignature>,
+    pub former: Option<FailureSignature>,
     pub details: FailureDetails,
 }
 

@@ -1,8 +1,6 @@
 //! The workloads that Stormglass generates. The file of a workload draws its operations, validates their replies, and
 //! converts both for the checker. `generator` draws the basic operations on which the workloads build.
 
-#![expect(missing_docs, reason = "users see only what `cluster` re-exports")]
-
 pub mod checking;
 pub(crate) mod codec;
 pub mod generator;
