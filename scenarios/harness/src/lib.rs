@@ -41,6 +41,7 @@ mod diagnosis;
 #[doc(hidden)]
 pub mod internal;
 mod report;
+mod story_builder;
 mod support;
 mod testing;
 
@@ -75,6 +76,6 @@ use stormglass_runner::{faults, history, outcome, recovery, run, runner, story, 
 pub use stormglass_sim as sim;
 
 pub use campaign::stored::{Finding, Outcome};
+pub use story_builder::Story;
 pub use testing::check::check;
 pub use testing::seeds::Seeds;
-pub use testing::story::Story;

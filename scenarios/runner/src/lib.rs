@@ -1,3 +1,5 @@
+//! Executes one seed. Begin with the module `runner`, which turns a recipe into a result.
+//!
 #![doc = include_str!("../README.md")]
 
 pub mod cluster;

@@ -1,4 +1,4 @@
-//! Small parts that only commands and reports need, beside those of the runner.
+//! Small parts that only commands and reports need. It re-exports those of the runner.
 
 pub(crate) mod cargo_build;
 pub(crate) mod event_text;

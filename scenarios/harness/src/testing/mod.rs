@@ -2,6 +2,5 @@
 
 pub(crate) mod check;
 pub(crate) mod seeds;
-pub(crate) mod story;
 pub(crate) mod story_test;
 mod tally;

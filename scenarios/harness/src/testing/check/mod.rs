@@ -16,8 +16,8 @@ use stormglass_sim::{Seed, World};
 
 use self::call::CheckCall;
 use super::seeds::{SEED_VARIABLE, Seeds, is_replay};
-use super::story::Story;
 use super::tally;
+use crate::Story;
 use crate::campaign::{KnownFailures, StoryTally};
 use crate::outcome::RunResult;
 use crate::report::{headline, witness};
