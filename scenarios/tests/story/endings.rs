@@ -250,6 +250,16 @@ async fn some_runs_may_test_nothing(stage: Stage) {
 }
 
 #[test]
+fn the_printed_command_replays_an_expected_failure() {
+    let folder = tempfile::tempdir().unwrap();
+    let test =
+        run(folder.path(), &["endings::a_panic_in_a_task_fails", "--exact", "--nocapture"]).has(0, &[]);
+    let words = Vec::from_iter(test.after("replay:").split(' ').skip_while(|word| *word != "--stormglass"));
+    assert!(!words.is_empty(), "{}", test.text);
+    run(folder.path(), &words).has(1, &["the balance is negative"]);
+}
+
+#[test]
 fn a_test_without_a_verdict_says_why_and_is_no_expected_failure() {
     let folder = tempfile::tempdir().unwrap();
     for (test, why) in [

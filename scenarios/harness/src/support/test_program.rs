@@ -93,11 +93,6 @@ impl TestProgram {
         format!("{} -- {OPTION} {arguments}", self.cargo_test_of(build))
     }
 
-    /// Returns the command line that runs this test.
-    pub(crate) fn test_command(&self) -> String {
-        test_command(CargoBuild::of_this_program().map(|build| self.cargo_test_of(build)), Some(self.test()))
-    }
-
     fn cargo_test_of(&self, mut build: CargoBuild) -> String {
         // Cargo runs a test in its package's folder, but `file` is relative to the workspace. If the file is not found,
         // the package is not the workspace's root and needs `-p`.

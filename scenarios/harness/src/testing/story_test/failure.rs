@@ -14,7 +14,6 @@ use crate::outcome::{RunResult, ViolationKind};
 use crate::report::{self, headline};
 use crate::run::Catalog;
 use crate::support::{CommandError, LIKELY_CAUSE, link, print_note, printable, shell_word};
-use crate::testing::seeds::SEED_VARIABLE;
 
 /// The maximum number of runs for shrinking a failure, as in the command `shrink`.
 const MAX_SHRINK_RUNS: u64 = 5000;
@@ -38,11 +37,7 @@ impl FailedRun {
     pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
         // Shrinking may move the failure to another seed.
         let seed = self.recipe.seed;
-        // The commands do not know the stories that should panic.
-        let by_seed = match test.should_panic {
-            true => format!("{SEED_VARIABLE}={seed} {}", test.program.test_command()),
-            false => replay(&self.outcome.reference(), settings),
-        };
+        let by_seed = replay(&self.outcome.reference(), settings);
         let mut lines: Vec<_> =
             report::other_failures(&self.outcome).map(|title| format!("also: {title}")).collect();
         let has_wrong_setting = settings.native && self.outcome.lacks_isolation();

@@ -76,8 +76,7 @@ pub(super) fn run_command(test: &StoryTest) {
         if let Some(Ok(stdout)) = STDOUT.get() {
             os::redirect_stdout(stdout)?;
         }
-        let is_worker = arguments[0] == "worker";
-        (test.command)(stories(is_worker)?, &arguments)
+        (test.command)(stories(&arguments[0])?, &arguments)
     };
     std::process::exit(report_error(run()).into());
 }
@@ -88,16 +87,16 @@ pub(super) fn tests() -> impl Iterator<Item = &'static StoryTest> {
     std::iter::successors(last, |test| test.next.get().copied())
 }
 
-/// Returns the stories of this program, sorted by name. Only a worker gets the `#[should_panic]` tests. A worker does
-/// not validate settings, since each test reports its own invalid ones.
-fn stories(is_worker: bool) -> Result<Vec<Story>, CommandError> {
+/// Returns the stories that a command gets, sorted by name. Only a worker and `replay` get the `#[should_panic]` tests.
+/// A worker does not validate settings, since each test reports its own invalid ones.
+fn stories(command: &OsString) -> Result<Vec<Story>, CommandError> {
     let mut stories = Vec::new();
     for test in tests() {
         let settings = (test.settings)(Settings::default());
-        if !is_worker {
-            if test.should_panic {
-                continue;
-            }
+        if test.should_panic && command != "worker" && command != "replay" {
+            continue;
+        }
+        if command != "worker" && !test.should_panic {
             settings
                 .validate(test.function)
                 .map_err(|why| CommandError::Usage(format!("{}: {why}", test.program.test())))?;
