@@ -9,12 +9,10 @@ use stormglass_harness::internal::{LogLine, Symptoms, comparable_line, seed_of};
 use stormglass_sim::World;
 use stormglass_sim::process::{ChildEnd, Program, Stream, UNSUPPORTED_NOTE};
 
-use crate::output::{MAX_LINE, without_colors};
+use crate::output::{MAX_LINE, is_shell, without_colors};
 
 /// The number of last lines that are kept, of shells and of other programs each.
 const MAX_LINES: usize = 200;
-
-const SHELLS: [&str; 6] = ["ash", "bash", "dash", "ksh", "sh", "zsh"];
 
 /// The programs that print data when they fail.
 const COMPARISONS: [&str; 4] = ["cmp", "diff", "diff3", "sdiff"];
@@ -57,7 +55,7 @@ impl Writer {
         let mut threads = world.printing_node().map(|node| world.threads_of(node)).unwrap_or_default();
         threads.retain(|thread| matches!(thread.call, Some("write" | "writev" | "sendfile" | "splice")));
         let kind = |name: &str| match name {
-            _ if SHELLS.contains(&name) || name.ends_with(".sh") => WriterKind::Shell,
+            _ if is_shell(name) || name.ends_with(".sh") => WriterKind::Shell,
             _ if COMPARISONS.contains(&name) => WriterKind::Comparison,
             // It passes on the lines of a program whose failure the pipeline hides.
             "tee" => WriterKind::Check,

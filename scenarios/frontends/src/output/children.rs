@@ -1,6 +1,6 @@
 //! Records the failed descendants of a program, each with its own error message.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 
@@ -33,6 +33,7 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
     };
     let pipelines = Rc::<RefCell<super::pipelines::Pipelines>>::default();
     let of_exit = pipelines.clone();
+    let has_seen_defect = Cell::new(false);
     program.on_line(keep).on_exit(move |_| drop(of_exit.take())).on_child_end(move |child| {
         pipelines.borrow_mut().note_end(child).into_iter().for_each(|pid| log.child_handled(pid));
         if child.exit.is_success() {
@@ -65,9 +66,11 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         let is_expected = message.is_some_and(|error| log.expects(error))
             || child.piped_output.is_some() && (has_lost_reader || has_expected_tests);
         let [is_defect, is_bug] = [is_defect, is_bug].map(|it| it && !is_expected);
-        let parent = child.parent.as_deref().and_then(|path| path.rsplit('/').next());
-        let is_of_shell =
-            parent.is_some_and(|name| super::text::is_listed(name, "ash bash busybox dash sh zsh"));
+        let is_of_shell = child.parent.as_deref().is_some_and(super::is_shell);
+        // Only a defect, or the wrapper that passes it on, can fail the run. Other failures need no look at the script.
+        has_seen_defect.update(|earlier| earlier || is_defect);
+        let is_handled = pipelines.borrow().is_examined(child.plumbing.output)
+            || has_seen_defect.get() && child.plumbing.is_stage && super::pipefail::is_tested(&log, child);
         log.child_ended(ChildExit {
             name,
             exit: child.exit,
@@ -76,7 +79,7 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
             is_bug,
             is_of_shell,
             is_stage: child.plumbing.is_stage,
-            is_handled: pipelines.borrow().is_examined(child.plumbing.output),
+            is_handled,
             has_failed_tests: !tests.is_empty(),
             pid: child.pid,
             parent_pid: child.parent_pid,

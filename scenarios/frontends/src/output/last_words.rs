@@ -1,12 +1,12 @@
-//! Finds the reason for an exit in a program's last lines, if the very last does not look like an error.
+//! Finds the reason for an exit in a program's last lines, since the very last may be a notice or mere advice.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use stormglass_harness::internal::{LogLevel, LogLine, Symptoms, without_values};
-use stormglass_sim::process::UNSUPPORTED_NOTE;
+use stormglass_sim::process::{Stream, UNSUPPORTED_NOTE};
 
-use super::errors::{is_exit_notice, names_obstacle};
+use super::errors::{has_error_word, is_exit_notice, names_obstacle};
 use super::native_stacks::is_part_of_stack;
 use super::text::{is_listed, words};
 use super::{MAX_LINE, without_colors};
@@ -35,11 +35,12 @@ pub(super) struct LastWords {
 
 struct Line {
     at: Duration,
+    stream: Stream,
     text: Vec<u8>,
 }
 
 impl LastWords {
-    pub(super) fn read(&mut self, at: Duration, line: &[u8]) {
+    pub(super) fn read(&mut self, at: Duration, stream: Stream, line: &[u8]) {
         let line = &line[..line.len().min(MAX_LINE)];
         if line.trim_ascii().is_empty() || is_part_of_stack(&String::from_utf8_lossy(line)) {
             return;
@@ -47,7 +48,7 @@ impl LastWords {
         if self.lines.len() == MAX_LINES {
             self.lines.pop_front();
         }
-        self.lines.push_back(Line { at, text: line.to_vec() });
+        self.lines.push_back(Line { at, stream, text: line.to_vec() });
     }
 
     /// Adds the reason for an exit at `now` to its origin, unless that has a telling message.
@@ -56,33 +57,57 @@ impl LastWords {
         if origin.message.is_none() {
             origin.last_line = self.reason(now);
         }
-        let has_reason = origin.message.iter().chain(&origin.last_line).any(|line| !announces_exit(line));
-        if has_reason || symptoms.ignores_last_error {
+        if symptoms.ignores_last_error {
             return;
         }
-        match self.error(now) {
-            Some(error) => origin.message = Some(error),
-            None => symptoms.output.extend(self.last(now)),
+        let reason = origin.message.iter().chain(&origin.last_line).find(|line| !announces_exit(line));
+        if let Some(reason) = reason {
+            symptoms.output = self.around(reason);
+        } else if let Some(error) = self.error(now) {
+            symptoms.output = self.around(&error);
+            origin.message = Some(error);
+        } else {
+            symptoms.output = self.last(now);
         }
     }
 
-    /// Returns the last lines before an exit at `now`, whatever their words and their stream. Operations are no messages.
-    fn last(&self, now: Duration) -> Vec<String> {
-        let recent = self.lines.iter().rev().filter(|line| line.at + MAX_AGE_OF_ERROR >= now);
-        let mut messages = recent.filter(|line| {
+    /// Returns the lines that may be messages, the latest first. Operations are none.
+    fn messages(&self) -> impl Iterator<Item = &Line> {
+        self.lines.iter().rev().filter(|line| {
             let message = line.parse().message;
             !message.starts_with('{') && !message.starts_with(UNSUPPORTED_NOTE) && !announces_exit(&message)
-        });
-        let last = messages.next();
-        // The last line may be mere advice. Those before it count too, unless they belong to a log, which varies.
-        let is_of_log = |line: &Line| {
-            line.parse().level.is_some()
-                || self.lines.iter().filter(|it| it.shape() == line.shape()).count() > 1
+        })
+    }
+
+    /// Returns the last lines before an exit at `now`, whatever their words and their stream.
+    fn last(&self, now: Duration) -> Vec<String> {
+        let mut messages = self.messages().filter(|line| line.at + MAX_AGE_OF_ERROR >= now);
+        let Some(last) = messages.next() else { return Vec::new() };
+        self.with_earlier(last, messages.take_while(|_| last.parse().level.is_none()))
+    }
+
+    /// Returns the line that has `reason` and those before it, if they say more than it. Otherwise returns nothing.
+    fn around(&self, reason: &str) -> Vec<String> {
+        let mut messages = self.messages().skip_while(|line| line.parse().message != reason);
+        let Some(last) = messages.next().filter(|last| !last.is_dated()) else { return Vec::new() };
+        // Ordinary output must not split the id of a clear complaint, which "error: check failed" is not.
+        let is_clear = last.is_complaint() && telling_words(reason) > 1;
+        let adds = |line: &&Line| line.is_complaint() || !is_clear && line.stream == last.stream;
+        let lines = self
+            .with_earlier(last, messages.take_while(|line| line.at + MAX_AGE >= last.at).take_while(adds));
+        // The reason lacks what precedes a level, such as the subject in "index: error: it is torn".
+        if lines == [reason] { Vec::new() } else { lines }
+    }
+
+    /// Returns the texts of a line and of those before it, since it may be mere advice. A log varies, and so ends them.
+    fn with_earlier<'a>(&self, last: &'a Line, earlier: impl Iterator<Item = &'a Line>) -> Vec<String> {
+        let is_of_log = |line: &Line| match line.parse().level {
+            Some(level) => level < LogLevel::Error,
+            None => self.lines.iter().filter(|it| it.shape() == line.shape()).count() > 1,
         };
-        let has_no_level = last.is_some_and(|line| line.parse().level.is_none());
-        let earlier = messages.take(COMPLAINT_LINES - 1).take_while(|line| has_no_level && !is_of_log(line));
+        let earlier = earlier.take(COMPLAINT_LINES - 1).take_while(|line| !is_of_log(line));
         let mut lines: Vec<_> =
-            last.into_iter().chain(earlier).map(|line| line.text().trim().to_owned()).collect();
+            [last].into_iter().chain(earlier).map(|line| line.text().trim().to_owned()).collect();
         lines.reverse();
         lines
     }
@@ -95,7 +120,7 @@ impl LastWords {
         let is_reason = match level {
             Some(level) => level >= LogLevel::Warning,
             None if message.starts_with('{') => false,
-            None => names_obstacle(&message) || words(&message).any(|word| is_listed(word, COMPLAINTS)),
+            None => complains(&message),
         };
         is_reason.then_some(message)
     }
@@ -116,10 +141,27 @@ impl LastWords {
 }
 
 impl Line {
-    /// Returns the first word and the number of words, which the lines of one `print` statement tend to share.
+    /// Returns the first word that is no article, and the number of words, which the lines of one `print` statement tend to share.
     fn shape(&self) -> (Option<String>, usize) {
         let text = self.text();
-        (text.split_whitespace().next().map(without_values), text.split_whitespace().count())
+        let first = text.split_whitespace().find(|word| !is_listed(word, "a an the"));
+        (first.map(without_values), text.split_whitespace().count())
+    }
+
+    fn is_complaint(&self) -> bool {
+        let LogLine { level, message } = self.parse();
+        level.map_or_else(
+            || complains(&message) || has_error_word(&message),
+            |level| level >= LogLevel::Warning,
+        )
+    }
+
+    /// Returns whether it is an entry of a log that has fields, or a number such as the time before its level.
+    fn is_dated(&self) -> bool {
+        let (text, message) = (self.text(), self.parse().message);
+        text.trim_end()
+            .strip_suffix(&message)
+            .is_none_or(|start| start.contains(|c: char| c.is_ascii_digit() || c == '='))
     }
 
     fn parse(&self) -> LogLine {
@@ -131,12 +173,20 @@ impl Line {
     }
 }
 
+fn complains(message: &str) -> bool {
+    names_obstacle(message) || words(message).any(|word| is_listed(word, COMPLAINTS))
+}
+
+/// Counts the words that say more than an exit notice does.
+fn telling_words(message: &str) -> usize {
+    words(message).filter(|word| !is_exit_notice(word) && !is_listed(word, FILLERS)).count()
+}
+
 /// Returns whether a line says that the program exits, but not why. It may name the program, as in `agent: Exit code:
 /// code=1`. A clause such as that in `ENOSPC, aborting` is a reason.
 fn announces_exit(message: &str) -> bool {
-    let is_telling = |word: &&str| !is_exit_notice(word) && !is_listed(word, FILLERS);
     let has_exit_word =
         words(message).any(|word| is_listed(word, "exit exited exiting shutdown stopped stopping"));
-    let has_only_name = words(message).filter(is_telling).count() <= 1 && !message.contains([',', ';']);
+    let has_only_name = telling_words(message) <= 1 && !message.contains([',', ';']);
     is_exit_notice(message) || has_exit_word && has_only_name && !names_obstacle(message)
 }

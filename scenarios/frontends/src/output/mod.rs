@@ -7,8 +7,10 @@ mod errors;
 pub(crate) mod failing_stack;
 #[cfg(test)]
 mod identity_tests;
+mod last_children;
 mod last_words;
 mod native_stacks;
+mod pipefail;
 mod pipelines;
 mod requests;
 mod runners;
@@ -27,11 +29,13 @@ use stormglass_harness::internal::{LogLine, printable};
 use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::{World, guard};
 
+use self::last_children::LastChildren;
 use self::last_words::LastWords;
 use self::symptoms::SymptomReader;
 pub(crate) use adapter_death::{adapter_death, death_in};
 pub(crate) use errors::uncaught::Uncaught;
 pub(crate) use symptoms::{MAX_LINE, without_colors};
+pub(crate) use text::is_shell;
 
 /// The number of lines in a witness, and the most bytes of each.
 const LINES: usize = 20;
@@ -103,12 +107,16 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(Proce
     let world = log.stage().world();
     let last_words = Rc::<RefCell<LastWords>>::default();
     let heard = last_words.clone();
+    let last_children = Rc::<RefCell<LastChildren>>::default();
+    let (of_lines, of_ends) = (last_children.clone(), last_children.clone());
+    let program = program.on_child_end(move |child| of_ends.borrow_mut().note_end(child));
     let of_exit = log.clone();
-    let program = SymptomReader::attach(&reader, program, log.clone()).on_line(move |_, line| {
+    let program = SymptomReader::attach(&reader, program, log.clone()).on_line(move |stream, line| {
         if !LogLine::is_sdk_message(line) {
             filled.borrow_mut().push(line);
+            of_lines.borrow_mut().note_line();
         }
-        heard.borrow_mut().read(world.now(), line);
+        heard.borrow_mut().read(world.now(), stream, line);
     });
     program.on_exit(move |exit| {
         reader.borrow_mut().advance_to(world.now());
@@ -118,6 +126,7 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(Proce
             last_words.borrow().explain(&mut symptoms, world.now());
         }
         last_words.take();
+        symptoms.last_children = last_children.take().commands();
         if symptoms.origin.message.as_ref().is_some_and(|error| of_exit.expects(error)) {
             (symptoms.is_bug, symptoms.is_defect) = (false, false);
         }

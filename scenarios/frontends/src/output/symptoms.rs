@@ -120,6 +120,7 @@ impl SymptomReader {
             output: Vec::new(),
             is_of_script: false,
             is_usual: false,
+            last_children: Vec::new(),
             ignores_last_error: origin != first_guess,
             origin,
             further_origins: self.reasons(exit).skip(1).collect(),

@@ -23,6 +23,11 @@ pub(super) fn is_listed(word: &str, list: &str) -> bool {
     list.split(' ').any(|listed| listed.eq_ignore_ascii_case(word))
 }
 
+/// Returns whether a program, given by its name or its path, is a shell.
+pub(crate) fn is_shell(program: &str) -> bool {
+    program.rsplit('/').next().is_some_and(|name| is_listed(name, "ash bash busybox dash ksh sh zsh"))
+}
+
 pub(super) fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }

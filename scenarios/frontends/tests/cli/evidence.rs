@@ -103,6 +103,8 @@ fn a_script_may_handle_a_failed_stage() {
     let flaky = "/usr/bin/python3 -S -c 'import os; os.path.exists(\"a\") or (os.mkdir(\"a\"), {}[1])'";
     for (script, code) in [
         ("set -o pipefail; until FLAKY 2>&1 | tee -a log; do sleep 1; done", 0),
+        ("set -o pipefail; FLAKY 2>&1 | tee log || true", 0),
+        ("set -o pipefail; FLAKY 2>&1 | tee log; true", 1),
         ("FLAKY 2> >(tee err) || true", 0),
         ("FLAKY > >(tee log) 2>&1 || true", 0),
         ("FLAKY 2>&1 | grep -q KeyError", 0),

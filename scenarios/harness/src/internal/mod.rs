@@ -25,9 +25,9 @@ pub use crate::cli::{Harness, parse, parse_as, parse_words, test_command};
 pub use crate::faults::state::Failover;
 pub use crate::history::dispute::{Contradiction, Dispute};
 pub use crate::outcome::{
-    COMMAND_SUFFIX, Clue, EXEC, ErrorOrigin, FailedTest, Failure, FailureSignature, LaterPass, Project,
-    Remark, RemarkKind, RunResult, StoryKind, Symptoms, TestReport, Tested, UNTESTED, comparable_line,
-    is_memory_error, names_story_file, without_values,
+    COMMAND_SUFFIX, ChildCommand, Clue, EXEC, ErrorOrigin, FailedTest, Failure, FailureSignature, LaterPass,
+    Project, Remark, RemarkKind, RunResult, StoryKind, Symptoms, TestReport, Tested, UNTESTED,
+    comparable_line, is_memory_error, names_story_file, without_values,
 };
 pub use crate::report::html::{HistoryPage, HtmlReport, Operation, circle};
 pub use crate::report::junit::{CaseElement, CaseProblem, SuiteProperty, TestCase, junit_xml};

@@ -62,7 +62,7 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
     };
     let line = failure.details.output.last().filter(|_| !failure.output_is_message());
     let text = text + &line.map(|line| format!(", with the output `{line}`")).unwrap_or_default();
-    let child = failure.details.child.iter().map(|child| format!(", after `{child}` had failed"));
+    let child = failure.details.child.iter().map(|child| format!(", after `{child}`"));
     let text = text + &child.collect::<String>();
     printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")
 }

@@ -1,10 +1,10 @@
-//! Names a place in Rust code by its function and its expression, which stay the same when other code is edited.
+//! Names a place in Rust or JavaScript code by its function and its expression, which stay the same when other code is edited.
 //!
 //! Both come from the source file, since a test may be built without debug information. A parser such as `syn` would
 //! lengthen the build of every test, and matching brackets is enough here.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::{env, fs};
 
@@ -14,6 +14,9 @@ use super::Project;
 
 /// The columns that the compiler counts for a tab.
 const TAB_WIDTH: usize = 4;
+
+/// A call is cut off after this many lines, in case a string has an unmatched bracket.
+const MAX_LINES_OF_CALL: usize = 10;
 
 /// A place of the form `FILE:LINE` or `FILE:LINE:COLUMN`.
 struct SourcePlace<'a> {
@@ -78,17 +81,27 @@ pub(super) fn name_in(project: &Project, place: &str) -> Option<String> {
 /// Names a place in each file that fits. The compiler's paths begin at the workspace, which may be above any of `starts`.
 fn names<'a>(place: &str, starts: impl Iterator<Item = &'a PathBuf>) -> Vec<String> {
     // The place may come from the output of a program, which must not get other files of the host into a finding.
-    let is_rust = |parsed: &SourcePlace<'_>| Path::new(parsed.file).extension().is_some_and(|it| it == "rs");
-    let Some(parsed) = SourcePlace::parse(place).filter(|parsed| is_rust(parsed) && !is_in_std(place)) else {
-        return Vec::new();
+    let Some(parsed) = SourcePlace::parse(place).filter(|_| !is_in_std(place)) else { return Vec::new() };
+    let is_script = match parsed.file.rsplit('.').next() {
+        Some("rs") => false,
+        Some("js" | "cjs" | "mjs" | "ts") => true,
+        _ => return Vec::new(),
     };
+    let file =
+        if is_script { parsed.file.rsplit('/').next().unwrap_or_default() } else { portable(parsed.file) };
+    // A node has the scripts of its project in a folder such as `/story` or `/app`.
+    let in_project = parsed.file.strip_prefix('/').and_then(|it| it.split_once('/')).filter(|_| is_script);
+    let files = [parsed.file, in_project.map_or(parsed.file, |(_, file)| file)];
     let folders = starts.filter(|start| start.is_absolute()).flat_map(|start| start.ancestors());
     let mut seen = BTreeSet::new();
-    let paths = folders.map(|folder| folder.join(parsed.file)).filter(|path| seen.insert(path.clone()));
+    let paths = folders
+        .flat_map(|folder| files.map(|file| folder.join(file)))
+        .filter(|path| seen.insert(path.clone()));
+    let site_in = if is_script { call_in_script } else { site_in };
     guard::unguarded(|| {
         let sources = paths.filter(|path| path.is_file()).filter_map(|path| fs::read_to_string(path).ok());
         let sites = sources.filter_map(|source| site_in(&source, &parsed));
-        sites.map(|site| format!("{}: {site}", portable(parsed.file))).collect()
+        sites.map(|site| format!("{file}: {site}")).collect()
     })
 }
 
@@ -111,6 +124,25 @@ fn site_in(source: &str, place: &SourcePlace<'_>) -> Option<String> {
         count => format!(", {} of {count}", twins.partition_point(|index| *index <= own)),
     };
     Some(format!("{}: `{text}` at `{}`{rank}", scopes[own], tokens[own].text))
+}
+
+/// Returns the JavaScript call that begins in the line of a place. The signature has the name of its test.
+fn call_in_script(source: &str, place: &SourcePlace<'_>) -> Option<String> {
+    let lines: Vec<_> = source.lines().map(str::trim).collect();
+    let call = |start: usize| {
+        let is_open =
+            |text: &String| text.is_empty() || text.matches('(').count() > text.matches(')').count();
+        let add = |text: String, line: &&str| if is_open(&text) { text + line } else { text };
+        lines[start..].iter().take(MAX_LINES_OF_CALL).fold(String::new(), add)
+    };
+    let own = place.line.checked_sub(1).filter(|own| lines.get(*own).is_some_and(|line| !line.is_empty()))?;
+    // Equal calls in one test are told apart by their order, and those in one line by their columns.
+    let is_in_test = |index: &usize| !["it(", "test("].iter().any(|start| lines[*index].starts_with(start));
+    let is_twin = |index: &usize| lines[*index] == lines[own] && call(*index) == call(own);
+    let earlier = (0..=own).rev().take_while(is_in_test).filter(is_twin).count();
+    let later = (own + 1..lines.len()).take_while(is_in_test).filter(is_twin).count();
+    let column = place.column?.checked_sub(source.lines().nth(own)?.find(lines[own])?)?;
+    Some(format!("`{}` at column {column}, {earlier} of {}", call(own), earlier + later))
 }
 
 struct Token<'a> {
@@ -299,6 +331,18 @@ mod tests {
         ] {
             assert_eq!(site(marked).as_deref(), Some(expected));
         }
+    }
+
+    #[test]
+    fn a_call_in_a_script_is_told_from_its_twins_in_one_test() {
+        let source =
+            "it('a', () => {\n  eq(1);\n});\nit('b', () => {\n  eq(1);\n  eq(\n 2);\n    eq(1);\n});";
+        let call =
+            |line, column| call_in_script(source, &SourcePlace { file: "", line, column: Some(column) });
+        assert_eq!(call(2, 3).unwrap(), "`eq(1);` at column 1, 1 of 1");
+        assert_eq!(call(6, 3).unwrap(), "`eq(2);` at column 1, 1 of 1");
+        assert_eq!(call(8, 5).unwrap(), "`eq(1);` at column 1, 2 of 2");
+        assert_eq!(call(99, 1), None);
     }
 
     #[test]

@@ -28,9 +28,12 @@ pub struct FailureDetails {
     /// The folder of the project, if the signature's message names it. The key has `.` in its place.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) folder: Option<String>,
-    /// The last child that has failed before a silent exit.
+    /// The last programs that it has started, if it has printed no reason after them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub child: Option<String>,
+    /// A hash of their arguments, which may hold secrets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) arguments: Option<String>,
     /// The kind of the fault with which a sweep has caused the failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
@@ -56,6 +59,7 @@ impl FailureDetails {
             ("code", &self.code),
             ("name", &self.name),
             ("child", &self.child),
+            ("arguments", &self.arguments),
             ("fault", &self.fault),
             ("site", &self.site),
         ] {

@@ -73,7 +73,7 @@ pub use remarks::{Remark, RemarkKind};
 pub use result::RunResult;
 pub use setting_rules::{SettingRules, pinning_options};
 pub(crate) use stuck_node::StuckNode;
-pub use symptoms::{FailedTest, LaterPass, Symptoms, TestReport};
+pub use symptoms::{ChildCommand, FailedTest, LaterPass, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
 
 /// The name of the check that finds a run to have tested nothing.

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::mask::{Masking, without_numbered_names};
 use super::{Verdict, Violation, ViolationKind, code_site};
+use crate::support::LogLevel;
 use crate::support::inputs::hash_text;
 
 /// The number of hexadecimal digits of an id.
@@ -258,7 +259,23 @@ impl FailureSignature {
             Self::Anomaly { class, fate: Some(_) } => {
                 vec![Self::Anomaly { class: class.clone(), fate: None }]
             }
-            Self::Stall { error: Some(_), .. } | Self::Stall { last_line: Some(_), .. } => {
+            Self::Stall { error: Some(text), .. } | Self::Stall { last_line: Some(text), .. } => {
+                // Stored files have only the last of several lines.
+                let mut of_last_line = self.clone();
+                if let Self::Stall { error, .. } = &mut of_last_line {
+                    *error = text.rsplit(" | ").next().map(str::to_owned);
+                }
+                [self.clone().without_message(), of_last_line]
+                    .into_iter()
+                    .filter(|it| it.key() != self.key())
+                    .collect()
+            }
+            // They lack a message whose first word, such as "log", looks like a level.
+            Self::Exit { origin, .. } | Self::Signal { origin, .. }
+                if (origin.message.iter().chain(&origin.last_line))
+                    .filter_map(|text| LogLevel::named(text.split(' ').next()?))
+                    .any(|level| level <= LogLevel::Info) =>
+            {
                 vec![self.clone().without_message()]
             }
             _ => Vec::new(),
@@ -354,7 +371,7 @@ pub struct ErrorOrigin {
     /// The source code of a failed assertion. It is compared exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
-    /// The file, line and column of a Rust panic. It is not part of a signature's key.
+    /// The file, line and column of a Rust panic or a JavaScript assertion. It is not part of a signature's key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
     /// Stored findings may have this key. It is carried along, and never read.

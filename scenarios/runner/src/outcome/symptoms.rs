@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use stormglass_sim::process::Exit;
 
-use super::signature::{ErrorOrigin, FailureSignature};
+use super::signature::{ErrorOrigin, FailureSignature, id_of};
 use super::{Failure, Project, comparable_line};
 
 /// One failure of a test. Each failed assertion of the test is a separate failure.
@@ -35,6 +35,17 @@ pub struct TestReport {
     pub is_cut_short: bool,
 }
 
+/// A command that a program has started shortly before its end.
+#[derive(Clone, Debug)]
+pub struct ChildCommand {
+    /// The name of its program.
+    pub name: String,
+    /// Its arguments, separated by spaces.
+    pub arguments: String,
+    /// Whether it has ended after the last line of output, which therefore is not about it.
+    pub follows_output: bool,
+}
+
 /// The evidence in a program's output and stack about why it ended.
 #[derive(Clone, Debug, Default)]
 pub struct Symptoms {
@@ -52,6 +63,8 @@ pub struct Symptoms {
     pub is_of_script: bool,
     /// Whether the script also prints `output` when it passes.
     pub is_usual: bool,
+    /// The commands on whose results it may have based its exit.
+    pub last_children: Vec<ChildCommand>,
     /// Whether `origin` passes over the program's last error on purpose, because the program has survived that.
     pub ignores_last_error: bool,
     /// Whether the reason is a failed assertion, a panic or a programming error, and so no deliberate exit.
@@ -97,15 +110,15 @@ impl Symptoms {
         self.report = TestReport { failures, ..TestReport::default() };
     }
 
-    /// Returns a copy of `failure` for each signature, with its details. `child` is the last child that has failed.
+    /// Returns a copy of `failure` for each signature, with its details.
     pub(super) fn failures(
-        self,
+        mut self,
         failure: Failure,
         role: &str,
         project: &Project,
         exit: Exit,
-        child: Option<&str>,
     ) -> Vec<Failure> {
+        let children = std::mem::take(&mut self.last_children);
         let Self { is_of_script, is_usual, .. } = self;
         // The last lines of a program only stand in for a missing stack or report.
         let has_output = is_of_script || self.report.failures.is_empty() && self.origin.frames.is_empty();
@@ -123,7 +136,15 @@ impl Symptoms {
                 failure.details.is_of_script = is_of_script;
                 failure.details.is_usual = is_usual;
             }
-            failure.details.child = child.filter(|_| failure.is_silent()).map(str::to_owned);
+            let is_plain_exit = matches!(&failure.identity, FailureSignature::Exit { origin, .. } if origin.frames.is_empty());
+            let (names, arguments): (Vec<_>, Vec<_>) = (children.iter())
+                .filter(|child| failure.is_silent() || is_plain_exit && child.follows_output)
+                .map(|child| (child.name.as_str(), comparable_line(&project.relative(&child.arguments))))
+                .unzip();
+            if !names.is_empty() {
+                failure.details.child = Some(names.join(", "));
+                failure.details.arguments = Some(id_of(&arguments.join("\n")));
+            }
             failure
         };
         failure.split(self.identities(role, exit)).into_iter().map(with_details).collect()

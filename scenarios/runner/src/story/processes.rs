@@ -90,6 +90,11 @@ impl ProcessLog {
         &self.stage
     }
 
+    /// Returns the name of the process.
+    pub fn name(&self) -> String {
+        self.with_record(|process| process.name.clone())
+    }
+
     /// Returns the name that the process shares with its replicas.
     pub fn role(&self) -> String {
         self.with_record(|process| process.role.clone())

@@ -68,7 +68,7 @@ fn logfmt(text: &str) -> Option<LogLine> {
 
 /// Reads a level that follows only numbers, a date and words in brackets.
 fn prefixed(text: &str) -> Option<LogLine> {
-    let mut rest = text.trim();
+    let (mut rest, mut has_digit) = (text.trim(), false);
     for place in 0..=MAX_WORDS_BEFORE_LEVEL {
         let (word, after) = rest.split_once(char::is_whitespace)?;
         let level = match word {
@@ -77,6 +77,11 @@ fn prefixed(text: &str) -> Option<LogLine> {
             "#" if place > 0 => Some(LogLevel::Warning),
             // A single letter at the start, such as "I", may be an ordinary word.
             _ if place == 0 && word.len() == 1 => None,
+            // So may "log", and a word such as "debug" that follows no date.
+            _ if word.starts_with("log") || word.starts_with("Log") => None,
+            _ if !has_digit && word.chars().all(char::is_alphabetic) && word.contains(char::is_lowercase) => {
+                LogLevel::named(word).filter(|level| *level >= LogLevel::Warning)
+            }
             _ => LogLevel::named(word),
         };
         if level.is_some() {
@@ -88,6 +93,7 @@ fn prefixed(text: &str) -> Option<LogLine> {
         if is_word && word != "UTC" && word != "GMT" && !MONTHS.split(' ').any(|month| month == word) {
             return None;
         }
+        has_digit |= word.contains(|c: char| c.is_ascii_digit());
         rest = after.trim_start();
     }
     None
@@ -114,7 +120,10 @@ mod tests {
                 "{text}"
             );
         }
-        assert_eq!(LogLine::parse("I saw no error here").level, None);
+        for text in ["I saw no error here", "log: short", "12:00 log is short", "db: debug symbols are lost"]
+        {
+            assert_eq!(LogLine::parse(text), LogLine { level: None, message: text.into() });
+        }
         assert_eq!(LogLine::parse("panic: lost").level, Some(LogLevel::Fatal));
     }
 }

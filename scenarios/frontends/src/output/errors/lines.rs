@@ -44,9 +44,7 @@ impl Line {
         let is_error = match level {
             Some(level) => level >= LogLevel::Error,
             None if message.starts_with('{') => false,
-            None => {
-                self.stream == Stream::Stderr || contains_any(&message.to_ascii_lowercase(), &ERROR_WORDS)
-            }
+            None => self.stream == Stream::Stderr || has_error_word(&message),
         };
         is_error.then_some(message)
     }
@@ -69,6 +67,10 @@ impl Line {
             && !starts_with_any(&self.text, &["DEBUG:", "INFO:", "WARNING:"])
             && self.error().is_some_and(|message| !is_exit_notice(&message))
     }
+}
+
+pub(in crate::output) fn has_error_word(text: &str) -> bool {
+    contains_any(&text.to_ascii_lowercase(), &ERROR_WORDS)
 }
 
 /// Returns whether a line without a word such as "error" still says why a program cannot continue.

@@ -16,7 +16,7 @@ use self::lines::Line;
 use super::native_stacks::is_part_of_stack;
 use super::text::{contains_any, indentation, starts_with_any};
 pub(super) use go::Races;
-pub(super) use lines::{is_exit_notice, mentions_retry, names_obstacle};
+pub(super) use lines::{has_error_word, is_exit_notice, mentions_retry, names_obstacle};
 pub(super) use python::Traceback;
 pub(super) use stack_trace::StackTrace;
 

@@ -11,6 +11,9 @@ const JAVA_LIBRARIES: &str = "java. javax. jakarta. jdk. sun. com.sun. kotlin. k
     org.apache.http. com.mysql. com.zaxxer. com.fasterxml. com.google.common. com.google.gson. io.netty. io.grpc. \
     okhttp3. redis.clients.";
 
+/// Parts of the messages that `node:assert` and Chai generate, which many assertions have in common.
+const GENERATED: [&str; 6] = ["to a falsy value", "Expected ", "expected ", " == ", " != ", "The input "];
+
 /// An exception and the tree of its causes.
 #[derive(Clone)]
 pub(in crate::output) struct StackTrace {
@@ -60,9 +63,11 @@ impl StackTrace {
         &self.exceptions[0].message
     }
 
-    /// Returns the innermost location of the outermost exception in the user's code.
-    pub(in crate::output) fn location(&self) -> Option<&str> {
-        self.exceptions[0].own_location.as_deref()
+    /// Returns the innermost location of the outermost exception in the user's code, if its message is a generated one.
+    pub(in crate::output) fn place_of_bare_assertion(&self) -> Option<&str> {
+        let place =
+            self.exceptions[0].own_location.as_deref().filter(|_| contains_any(self.message(), &GENERATED));
+        place.map(|place| place.trim_start_matches("file://"))
     }
 
     pub(in crate::output) fn has_ended(&self) -> bool {
@@ -160,7 +165,9 @@ impl StackTrace {
             };
             let frame =
                 outwards().find_map(own).or_else(|| outwards().find_map(|it| it.innermost_function.clone()));
-            ErrorOrigin { frames: Vec::from_iter(frame), ..ErrorOrigin::of(&root.message) }
+            let is_of_node = all.len() == 1 && root.message.starts_with("AssertionError");
+            let place = self.place_of_bare_assertion().filter(|_| is_of_node).map(str::to_owned);
+            ErrorOrigin { frames: Vec::from_iter(frame), place, ..ErrorOrigin::of(&root.message) }
         };
         let is_root = |index: &usize| all.iter().all(|it| it.parent != Some(*index));
         (0..all.len()).filter(is_root).map(|index| origin(&all[index])).collect()

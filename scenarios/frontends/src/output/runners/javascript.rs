@@ -5,16 +5,13 @@ use stormglass_harness::internal::{ErrorOrigin, FailedTest};
 use super::{Results, Runner, summary, test, without_long_numbers};
 use crate::output::errors::StackTrace;
 use crate::output::test_names::name_in;
-use crate::output::text::{contains_any, file_and_column, indentation, is_number};
+use crate::output::text::{file_and_column, indentation, is_number};
 
 /// The separator between the names of a suite and of its test.
 pub(super) const SEPARATOR: &str = " › ";
 
 /// The maximum number of nested suites.
 pub(super) const MAX_DEPTH: usize = 32;
-
-/// Parts of the messages that `node:assert` and Chai generate, which many assertions have in common.
-const GENERATED: [&str; 5] = ["Expected ", "expected ", " == ", " != ", "The input "];
 
 /// A failed test whose error is being read.
 pub(super) struct Failure {
@@ -55,9 +52,9 @@ impl Failure {
     pub(super) fn report(self, results: &mut Results) {
         let mut causes = self.trace.as_ref().map(StackTrace::origins).unwrap_or_default();
         if let (Some(trace), [cause]) = (&self.trace, &mut causes[..]) {
-            if self.statement.is_none() && contains_any(trace.message(), &GENERATED) {
-                cause.frames.splice(..0, trace.location().map(file_and_column));
-            }
+            let place = trace.place_of_bare_assertion().filter(|_| self.statement.is_none());
+            cause.frames.splice(..0, place.map(file_and_column));
+            cause.place = place.map(str::to_owned);
             cause.statement = self.statement;
             // The name of an anonymous function depends on how the runner has called it.
             cause.frames.retain(|frame| !frame.ends_with("<anonymous>"));

@@ -133,19 +133,11 @@ pub(crate) fn failures(process: &Process, end: &ProcessEnd, violation: Violation
         symptoms.forget_tests();
     }
     // The children of a server fail for many reasons that it survives.
-    let start = process.starts.last().filter(|_| !process.may_be_server());
-    // A shell only passes a failure on. Its name depends on the host, as does the version in `python3.12`.
-    let names = start.iter().flat_map(|start| &start.children).map(|record| record.child.name.as_str());
-    let mut names = names.map(|name| {
-        if name.contains('.') {
-            name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.')
-        } else {
-            name
-        }
-    });
-    let child = names.rfind(|name| !matches!(*name, "ash" | "bash" | "busybox" | "dash" | "sh" | "zsh"));
+    if process.may_be_server() {
+        symptoms.last_children.clear();
+    }
     let failure = Failure::new(Verdict::Safety, violation);
-    symptoms.failures(failure, &process.identity_role, &process.project, end.exit, child)
+    symptoms.failures(failure, &process.identity_role, &process.project, end.exit)
 }
 
 /// Returns the failure of a server that has got its stop signal, and has not ended within this time.

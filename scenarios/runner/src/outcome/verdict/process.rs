@@ -265,12 +265,14 @@ impl Process {
     }
 
     pub(crate) fn last_exit_message(&self) -> Option<String> {
-        self.last_symptoms()?.origin.message.clone()
+        self.last_symptoms()?.origin.message.as_ref().and(self.last_exit_line())
     }
 
+    /// Returns the reason for its last exit, which may be several lines.
     pub(crate) fn last_exit_line(&self) -> Option<String> {
-        let symptoms = self.last_symptoms()?;
-        symptoms.origin.last_line.as_ref().or(symptoms.output.last()).cloned()
+        let Symptoms { origin, output, .. } = self.last_symptoms()?;
+        let reason = origin.message.as_ref().or(origin.last_line.as_ref()).or(output.last());
+        if output.len() > 1 { Some(output.join(" | ")) } else { reason.cloned() }
     }
 
     pub(super) fn has_succeeded(&self) -> bool {
