@@ -12,6 +12,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use stormglass::sim::{guard, time};
 use stormglass::{Stage, story};
+use stormglass_harness::internal::Recipe;
 
 /// Returns a time that depends on all that an earlier run could leave behind, and leaves more.
 fn fingerprint(seed: u64) -> Duration {
@@ -99,6 +100,17 @@ async fn leaves_its_folder(stage: Stage) {
     });
 }
 
+/// From seed 10 on, passes only in a fork that has run before.
+#[story(seeds = 1, from = 1)]
+async fn needs_a_used_folder(stage: Stage) {
+    let seed = stage.seed().0;
+    stage.check_at_end(move || {
+        assert!(seed < 10 || std::env::current_dir().unwrap().parent().is_none());
+        std::env::set_current_dir("/").unwrap();
+        None
+    });
+}
+
 /// Passes, but has other events each time.
 #[story(seeds = 1)]
 #[expect(clippy::disallowed_methods, reason = "the test is to depend on the host")]
@@ -134,8 +146,8 @@ fn with_failures(story: &str, seeds: impl IntoIterator<Item = u64>) -> Option<Ru
     let mut lines = BufReader::new(worker.stdout.take().unwrap()).lines();
     let mut runs = Runs::default();
     for seed in seeds {
-        let unit = json!({"story": format!("story/forks/{story}"), "seed": seed});
-        writeln!(worker.stdin.as_ref().unwrap(), "{unit}").unwrap();
+        let request = Recipe::of_seed(&format!("story/forks/{story}"), seed, None).request();
+        writeln!(worker.stdin.as_ref().unwrap(), "{}", json!(request)).unwrap();
         let answer: Value = loop {
             let line = lines.next().unwrap().unwrap();
             runs.forks.extend(line.strip_prefix("fork ").map(str::to_owned));
@@ -204,4 +216,12 @@ fn a_seed_that_fails_only_in_a_reused_fork_does_not_pass() {
 fn a_sample_of_the_passes_is_compared_with_a_new_fork() {
     let Some(runs) = with_failures("reads_the_real_clock", 1..=300) else { return };
     assert_eq!(runs.failures, 1);
+}
+
+#[test]
+#[cfg_attr(not(all(target_env = "gnu", target_arch = "x86_64")), ignore = "reuse depends on the platform")]
+fn no_fork_is_reused_after_a_seed_has_failed_only_in_a_new_one() {
+    let Some(runs) = with_failures("needs_a_used_folder", 1..=60) else { return };
+    // The twentieth pass in a reused fork is compared with a new one, and all seeds after it fail.
+    assert!(runs.failures > 30, "{}", runs.failures);
 }

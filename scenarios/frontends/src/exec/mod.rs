@@ -1,6 +1,7 @@
 //! `stormglass exec`: one program under many seeds.
 
 mod build_tools;
+mod findings;
 mod go_test;
 mod goroutines;
 mod hang;

@@ -2,31 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::time::Duration;
 
 use owo_colors::OwoColorize;
 use serde::Serialize;
 use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EarlyEnd, ExecCampaign, Failure, FailureSignature, Recipe,
-    RunResult, SavedFailure, Tested, TimeBudget, failure_headline, failure_title, print_json, print_line,
-    print_note, printable, repeats, save_failure, span,
+    Catalog, CommandError, CommandResult, EarlyEnd, ExecCampaign, Failure, FailureSignature, RunResult,
+    Tested, failure_headline, failure_title, print_json, print_line, repeats,
 };
 use stormglass_sim::chance::Overrides;
 
 use super::build_tools::Builder;
+use super::findings::{FailedRun, Occurrences, REDUCED, SAVED, by_failure};
 use super::story::{Command, long_stall};
 use super::{Exec, headline, stale};
 
 /// The number of seeds without `--seeds` and `--cpu`.
 const SEEDS: u64 = 100;
-
-const SHRINK_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(10));
-
-/// The most failures of a program that are saved, and that are reduced. Each takes further runs.
-pub(super) const SAVED: usize = 10;
-pub(super) const REDUCED: usize = 3;
 
 /// The output of `--json`.
 #[derive(Serialize)]
@@ -39,7 +32,7 @@ struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<String>,
     failures: Vec<RunResult>,
-    kinds: Vec<Kind>,
+    kinds: Vec<FailureJson>,
     tested: Tested,
 }
 
@@ -50,56 +43,47 @@ struct Runs {
     done: BTreeSet<u64>,
     /// The run of the first seed.
     first: Option<RunResult>,
-    failures: BTreeMap<u64, RunResult>,
-    kinds: Vec<Kind>,
+    failures: BTreeMap<u64, FailedRun>,
     tested: Tested,
     /// Why the command is refused, if a run has started a stale program.
     refusal: Option<String>,
 }
 
-/// A failing test, or another way in which the program fails.
-#[derive(Default, Serialize)]
-struct Kind {
+/// A failing test, or another way in which a program fails, in the output of `--json`.
+#[derive(Serialize)]
+struct FailureJson {
     program: PathBuf,
     name: String,
     id: String,
-    /// The key of the failure's identity. Runs with the same key count as one kind of failure.
-    #[serde(skip)]
-    key: String,
     is_test: bool,
     seeds: Vec<u64>,
     finding: Option<PathBuf>,
 }
 
-/// Counts the failures of a run.
-fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) {
-    for failure @ Failure { identity, .. } in &outcome.failures {
-        let key = failure.key();
-        let is_test = matches!(identity, FailureSignature::Test { .. });
-        let name = match identity {
-            FailureSignature::Test { name, .. } => name.clone(),
-            FailureSignature::Exit { .. }
-            | FailureSignature::Signal { .. }
-            | FailureSignature::Sanitizer { .. }
-            | FailureSignature::Unexplained { .. } => {
-                format!("FAILED: {}", failure_title(failure, outcome))
-            }
-            // The name stands for many runs, so it must not include this run's failure time.
-            // `failure_headline` omits the time if the outcome has no digest.
-            _ => failure_headline(&RunResult { digest: None, ..outcome.focused_on(failure) }),
-        };
-        match kinds.iter_mut().find(|kind| kind.key == key) {
-            Some(kind) => kind.seeds.push(outcome.seed),
-            None => kinds.push(Kind {
-                program: command.program.clone(),
-                key,
-                id: failure.id(),
-                name,
-                is_test,
-                seeds: vec![outcome.seed],
-                finding: None,
-            }),
+impl Runs {
+    /// Returns the runs of each failure, by their first seed. A test that always fails is not the flaky one, and comes last.
+    fn by_failure(&self) -> Vec<Occurrences<'_>> {
+        let mut all = by_failure(self.failures.values());
+        all.order_by_key(|runs| (runs.len() == self.done.len(), runs[0].0.outcome.seed, name_of(runs[0])));
+        all
+    }
+}
+
+fn test_of(failure: &Failure) -> Option<String> {
+    let FailureSignature::Test { name, .. } = &failure.identity else { return None };
+    Some(name.clone())
+}
+
+fn name_of((FailedRun { outcome, .. }, failure): (&FailedRun, &Failure)) -> String {
+    use FailureSignature::{Exit, Sanitizer, Signal, Test, Unexplained};
+    match &failure.identity {
+        Test { name, .. } => name.clone(),
+        Exit { .. } | Signal { .. } | Sanitizer { .. } | Unexplained { .. } => {
+            format!("FAILED: {}", failure_title(failure, outcome))
         }
+        // The name stands for many runs, so it must not include this run's failure time.
+        // `failure_headline` omits the time if the outcome has no digest.
+        _ => failure_headline(&RunResult { digest: None, ..outcome.focused_on(failure) }),
     }
 }
 
@@ -125,7 +109,7 @@ impl Exec {
                 self.say(&command.heading())?;
             }
             self.run_seeds(&mut programs, index, command, from, runs)?;
-            self.save_kinds(stories, &mut programs, index, command, runs)?;
+            self.keep_failures(stories, &mut programs, index, command, runs)?;
             Ok(self.kept(command).map_or(Ok(()), |line| self.say(&line))?)
         });
         // What old code has done says nothing about the user's, so there is no summary.
@@ -133,13 +117,22 @@ impl Exec {
             return Err(CommandError::Usage(why));
         }
         let end = ran.err().map(|error| EarlyEnd { error, resume: self.resume(&commands[0], from, &all) });
-        let printed =
-            if self.json { print_json(&self.report(from, &programs, end.as_ref(), all)) } else { Ok(()) };
+        let printed = if self.json {
+            print_json(&self.report(from, (&programs, commands), end.as_ref(), &all))
+        } else {
+            Ok(())
+        };
         let code = programs.publish(end, &|index, seed| self.repeat(&commands[index], seed))?;
         Ok(printed.map(|()| code)?)
     }
 
-    fn report(&self, from: u64, programs: &ExecCampaign, end: Option<&EarlyEnd>, all: Vec<Runs>) -> Report {
+    fn report(
+        &self,
+        from: u64,
+        (programs, commands): (&ExecCampaign, &[Command]),
+        end: Option<&EarlyEnd>,
+        all: &[Runs],
+    ) -> Report {
         let most_done = all.iter().map(|runs| runs.done.len() as u64).max().unwrap_or(0);
         let mut report = Report {
             from,
@@ -150,9 +143,16 @@ impl Exec {
             kinds: Vec::new(),
             tested: Tested::default(),
         };
-        for runs in all {
-            report.failures.extend(runs.failures.into_values());
-            report.kinds.extend(runs.kinds);
+        for (index, runs) in all.iter().enumerate() {
+            report.failures.extend(runs.failures.values().map(|run| run.outcome.clone()));
+            report.kinds.extend(runs.by_failure().into_iter().map(|runs| FailureJson {
+                program: commands[index].program.clone(),
+                name: name_of(runs[0]),
+                id: runs[0].1.id(),
+                is_test: test_of(runs[0].1).is_some(),
+                seeds: runs.iter().map(|(run, _)| run.outcome.seed).collect(),
+                finding: programs.finding(index, runs[0].1).map(PathBuf::from),
+            }));
             report.tested.add(&runs.tested);
         }
         report
@@ -192,8 +192,10 @@ impl Exec {
                 runs.first = Some(outcome.clone());
             }
             if outcome.verdict.is_failure() {
-                count(&mut runs.kinds, command, &outcome);
-                runs.failures.insert(outcome.seed, outcome.clone());
+                runs.failures.insert(
+                    outcome.seed,
+                    FailedRun { overrides: Overrides::default(), outcome: outcome.clone() },
+                );
             }
             if let Some(text) = new_failure {
                 self.say(&format!("{text}\n  repeat:  {}", self.repeat(command, outcome.seed).cyan()))?;
@@ -203,89 +205,47 @@ impl Exec {
             Ok(())
         })?;
         // A run whose process was ended has nothing to compare.
-        if let Some(sample) = runs.failures.values().chain(&runs.first).find(|it| it.digest.is_some()) {
-            let recipe = Recipe { seed: sample.seed, rules: sample.rules.clone(), ..recipe };
-            programs.is_nondeterministic |= !repeats(self.workers, &recipe, sample)?;
+        let mut samples = runs.failures.values().map(|run| &run.outcome).chain(&runs.first);
+        if let Some(sample) = samples.find(|it| it.digest.is_some()) {
+            programs.is_nondeterministic |= !repeats(self.workers, &recipe.repeating(sample), sample)?;
         }
         programs.allows_no_tests |= programs.has_tested(index);
         Ok(())
     }
 
-    /// Saves one run of each kind of failure that is not known. Prefers a run without a long thread stall, and
-    /// then the run with the fewest events.
-    fn save_kinds(
+    /// Saves one run of each failure that is not known. Prefers a run without a long thread stall, and then the run with
+    /// the fewest events.
+    fn keep_failures(
         &self,
         stories: &Catalog,
         programs: &mut ExecCampaign,
         program: usize,
         command: &Command,
-        Runs { kinds, failures, done, .. }: &mut Runs,
-    ) -> Result<(), CommandError> {
-        kinds.iter_mut().for_each(|kind| kind.seeds.sort_unstable());
-        // A test that always fails is not the flaky one.
-        kinds.order_by_key(|kind| (kind.seeds.len() == done.len(), kind.seeds[0], kind.name.clone()));
-        let is_known = |kind: &Kind| {
-            failures[&kind.seeds[0]].failures.iter().any(|it| it.key() == kind.key && programs.knows(it))
-        };
-        let unexpected = Vec::from_iter(kinds.iter_mut().filter(|kind| !is_known(kind)).take(SAVED));
-        for (index, kind) in unexpected.into_iter().enumerate() {
-            let outcomes = kind.seeds.iter().map(|seed| &failures[seed]);
-            let mildest = outcomes.min_by_key(|outcome| (long_stall(outcome).is_some(), outcome.events));
-            let Some(outcome) = mildest else { continue };
-            let command = Command { test: kind.is_test.then(|| kind.name.clone()), ..command.clone() };
+        runs: &Runs,
+    ) -> CommandResult<()> {
+        let mut unexpected = runs.by_failure();
+        unexpected.retain(|runs| !programs.knows(runs[0].1));
+        for (rank, runs) in unexpected.into_iter().take(SAVED).enumerate() {
+            let (first, failure) = runs[0];
+            let command = Command { test: test_of(failure), ..command.clone() };
             // The first seed is the one whose output was printed.
-            if index < REDUCED
+            if rank < REDUCED
                 && !self.json
-                && let Some(stacks) = self.goroutines(&command, &failures[&kind.seeds[0]])?
+                && let Some(stacks) = self.goroutines(&command, &first.outcome)?
             {
                 self.say(&stacks)?;
             }
-            kind.finding = self.save(
+            let mildest = runs
+                .into_iter()
+                .min_by_key(|(run, _)| (long_stall(&run.outcome).is_some(), run.outcome.events));
+            self.keep_failure(
                 stories,
+                (programs, program),
                 &command,
-                outcome,
-                Overrides::default(),
-                index < REDUCED && !programs.is_nondeterministic,
+                mildest.unwrap_or((first, failure)),
+                rank,
             )?;
-            if let Some(path) = &kind.finding {
-                programs.add_finding(program, kind.key.clone(), path.clone());
-            }
         }
         Ok(())
-    }
-
-    /// Saves a failure, and prints what it needs. If that is impossible, the result of the seeds still stands.
-    pub(super) fn save(
-        &self,
-        stories: &Catalog,
-        command: &Command,
-        outcome: &RunResult,
-        overrides: Overrides,
-        reduces: bool,
-    ) -> Result<Option<PathBuf>, CommandError> {
-        let time = if reduces { self.shrink_time } else { Some(Duration::ZERO) };
-        let time = time.map_or(SHRINK_TIME, TimeBudget::Real);
-        let saved = command.save(&self.out).map_err(CommandError::from).and_then(|story| {
-            let outcome = RunResult { story, ..outcome.clone() };
-            save_failure(stories, (outcome, overrides), &self.out, &command.name(), self.workers, time)
-        });
-        let SavedFailure { path, reduced } = match saved {
-            Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
-                print_note(format!("no finding is saved in {}: {why}", self.out.display()));
-                return Ok(None);
-            }
-            saved => saved?,
-        };
-        if let Some(reduced) = reduced {
-            let name = printable(&command.test.clone().unwrap_or_else(|| command.title()));
-            self.say(&format!("{}, shrunk from seed {}:\n{}", name.bold(), outcome.seed, reduced.text))?;
-            if let Some(stall) = long_stall(&reduced.outcome).map(span) {
-                let verb = if reduced.is_minimal { "needs" } else { "may need" };
-                self.say(&format!(
-                    "  it {verb} a long stall (here {stall}), as on a busy machine; --max-stall bounds them"
-                ))?;
-            }
-        }
-        Ok(Some(path))
     }
 }

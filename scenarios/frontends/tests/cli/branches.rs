@@ -9,6 +9,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use serde_json::{Value, json};
+use stormglass::internal::Recipe;
 use stormglass::sim::process::Program;
 
 use crate::Test;
@@ -57,10 +58,14 @@ impl Worker {
         worker
     }
 
-    fn run(&mut self, mut unit: Value, may_branch: bool) -> Ran {
-        unit["story"] = "s.toml".into();
-        unit["may_branch"] = may_branch.into();
-        writeln!(self.child.stdin.as_ref().unwrap(), "{unit}").unwrap();
+    /// Runs the story with these `fields` of its recipe. The key `decisions` names the file for them.
+    fn run(&mut self, mut fields: Value, may_branch: bool) -> Ran {
+        let mut request = Recipe::of_seed("s.toml", 0, None).request().branching(may_branch);
+        let fields = fields.as_object_mut().unwrap();
+        request.outputs.decisions = fields.remove("decisions").map(|file| file.as_str().unwrap().into());
+        let mut request = json!(request);
+        request["recipe"].as_object_mut().unwrap().append(fields);
+        writeln!(self.child.stdin.as_ref().unwrap(), "{request}").unwrap();
         let mut saved = 0.0;
         loop {
             let line = (&mut self.answers).lines().next().unwrap().unwrap();

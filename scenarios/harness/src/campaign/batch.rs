@@ -57,10 +57,8 @@ pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError>
 
 /// Runs one request in a process of its own, so that the end of that process is an outcome, too.
 pub fn run_one(request: impl Into<RunRequest>, limits: Limits) -> Result<RunResult, CommandError> {
-    let (mut request, mut outcome) = (Some(request.into()), None);
     let mut pool = limits.pool(1).with_output();
-    let driven = pool.drive(&mut || request.take(), &mut |_, result| outcome = Some(result));
+    let outcome = pool.run(request);
     pool.finish_output();
-    driven?;
-    outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
+    outcome
 }

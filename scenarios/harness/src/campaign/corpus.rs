@@ -1,162 +1,186 @@
-//! The corpus: findings of earlier campaigns, which a campaign replays before its own seeds as regression tests.
+//! The corpus: findings of earlier runs, which campaigns and tests replay before their own seeds as regression tests.
+//!
+//! A replay that lacks the finding's failure proves little if the program has changed, since the seed then gives another
+//! run. So [`Corpus::replay`] leaves such findings to [`Corpus::verify_next`], where similar runs decide about the fix.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::tally::known::is_same_story;
-use super::verify::FINDING_BUDGET;
+use super::verify::{FINDING_BUDGET, verify_kept};
 use super::{
-    Attachments, Campaign, FixRecord, FixStatus, KnownFailures, Pool, SavedRun, measure_recorded,
-    stored_rate, verify_kept,
+    Attachments, FixRecord, FixStatus, KeptFinding, KnownFailures, Pool, SavedRun, measure_recorded,
+    stored_rate,
 };
-use crate::outcome::{Failure, Remark, names_story_file};
+use crate::outcome::{Failure, Remark, RunResult, names_story_file};
 use crate::run::Catalog;
 use crate::run::inputs::{self, TrustedStories};
 use crate::story::Story;
-use crate::support::claims::resolve;
 use crate::support::{CommandError, counted, print_wrapped_note};
 
 #[derive(Default)]
-pub(super) struct Corpus {
-    folder: PathBuf,
-    pub(super) findings: Vec<(PathBuf, SavedRun)>,
-    /// The number of findings whose story this program does not have.
+pub(crate) struct Corpus {
+    pub(crate) findings: Vec<KeptFinding>,
+    /// Whether the corpus is the folder into which a campaign saves all its findings. Otherwise its bugs count as fixed.
+    pub(super) has_open_bugs: bool,
+    /// The number of findings whose story no longer exists. Findings of existing stories outside this campaign are no
+    /// problem, since several campaigns may share a corpus.
     without_story: usize,
     /// The number of findings of planted bugs, which are expected to fail.
     planted: usize,
-    /// Whether a finding names a story that no longer exists. Findings of existing stories outside this campaign are no
-    /// problem, since several campaigns may share a corpus.
-    pub(super) has_orphan: bool,
-    /// The stories with a finding that passes, but is not shown to be fixed.
-    pub(super) undecided_stories: BTreeSet<String>,
+    /// The findings that similar runs have yet to verify, each with whether it is listed as an open bug.
+    waiting: VecDeque<(KeptFinding, bool)>,
+    failing: BTreeSet<PathBuf>,
+    /// The findings that pass, but are not shown to be fixed, and their stories if they keep these from passing.
+    undecided: BTreeMap<PathBuf, Option<String>>,
     /// The findings that did not run, or that passed without being shown to be fixed: the reason for each file.
-    pub(super) unverified: BTreeMap<String, String>,
-    /// Whether a finding that is shown to be fixed gets a note too.
-    is_verbose: bool,
-}
-
-impl Campaign {
-    /// Sets how much the corpus prints. Returns its folder, if it has yet to run.
-    pub(crate) fn prepare_corpus(&mut self, is_verbose: bool) -> Option<PathBuf> {
-        let corpus = self.corpus.as_mut()?;
-        corpus.is_verbose = is_verbose;
-        Some(corpus.folder.clone())
-    }
+    pub(crate) unverified: BTreeMap<String, String>,
 }
 
 impl Corpus {
+    /// Returns the paths of the findings in a folder, in order.
+    pub(crate) fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+        let mut paths =
+            std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+        paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
+        paths.sort();
+        Ok(paths)
+    }
+
+    /// Adds a finding of `story`, which it may know by another name.
+    pub(crate) fn add(&mut self, path: PathBuf, mut finding: SavedRun, story: &Story) {
+        finding.recipe.story = story.name().into();
+        self.findings.push(KeptFinding { path, finding });
+    }
+
     /// Reads the findings of `folder` that belong to one of the `chosen` stories. Prints a note for each finding whose
     /// story is not among `all`. Each shard reads all of them, since the jobs of a matrix may test different builds.
-    pub(super) fn read(folder: &Path, all: &[Story], chosen: &[&Story]) -> Result<Corpus, CommandError> {
-        let mut corpus = Corpus { folder: folder.to_owned(), ..Corpus::default() };
-        for path in json_files(folder)? {
-            let mut finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
-            let name = story_near(&path, &finding.recipe.story);
-            let story = chosen.iter().find(|story| is_same_story(story.name(), &name));
+    pub(super) fn of_campaign(
+        folder: &Path,
+        all: &[Story],
+        chosen: &[&Story],
+    ) -> Result<Corpus, CommandError> {
+        let unreadable =
+            |error| format!("--corpus {}: {error}; correct the path, or create the folder", folder.display());
+        let mut corpus = Corpus::default();
+        for path in Self::files(folder).map_err(|error| CommandError::usage(unreadable(error)))? {
+            let finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
+            let saved_name = &finding.recipe.story;
+            let name = story_near(&path, saved_name);
             let is_file = names_story_file(&name) && Path::new(&name).is_file();
-            let is_gone = !is_file && all.iter().all(|story| story.name() != finding.recipe.story);
-            let is_planted = finding.recipe.bug.is_some();
-            let why = if is_planted {
+            let why = if finding.recipe.bug.is_some() {
                 corpus.planted += 1;
                 "it is of a planted bug".to_owned()
-            } else if let Some(story) = story {
-                finding.recipe.story = story.name().into();
-                corpus.findings.push((path, finding));
+            } else if let Some(story) = chosen.iter().find(|story| is_same_story(story.name(), &name)) {
+                corpus.add(path, finding, story);
                 continue;
-            } else if is_gone {
+            } else if !is_file && all.iter().all(|story| story.name() != saved_name) {
                 corpus.without_story += 1;
-                corpus.has_orphan = true;
                 let why = format!(
-                    "there is no story `{}`; if it was renamed, change `story` in this file",
-                    finding.recipe.story
+                    "there is no story `{saved_name}`; if it was renamed, change `story` in this file"
                 );
                 print_wrapped_note(format!("{}: not run: {why}", path.display()));
                 why
             } else {
-                format!("its story `{}` is not in this campaign", finding.recipe.story)
+                format!("its story `{saved_name}` is not in this campaign")
             };
-            corpus
-                .unverified
-                .insert(path.display().to_string(), Remark::FindingNotRun { why: &why }.to_string());
+            corpus.skip(&path, &why);
         }
         Ok(corpus)
     }
 
-    /// Returns whether the corpus holds fixed bugs. It does not if the campaign saves all its `findings` there.
-    pub(super) fn has_fixed_bugs(&self, findings: &Path) -> bool {
-        resolve(&self.folder) != resolve(findings)
+    fn skip(&mut self, path: &Path, why: &str) {
+        self.unverified.insert(path.display().to_string(), Remark::FindingNotRun { why }.to_string());
     }
 
-    /// Replays the findings, and returns a summary. Calls `on_failure` with the finding and each run of it that fails.
-    ///
-    /// A replay that lacks the finding's failure proves little if the program has changed, since the seed then gives
-    /// another run. In that case, runs that are similar to the finding decide whether it is fixed.
-    pub(super) fn run(
+    /// Records that a finding passes, but is not shown to be fixed. The first reason stays.
+    fn leave_undecided(&mut self, kept: &KeptFinding, why: String, is_open: bool) {
+        self.undecided
+            .entry(kept.path.clone())
+            .or_insert((!is_open).then(|| kept.finding.recipe.story.clone()));
+        self.unverified.entry(kept.path.display().to_string()).or_insert(why);
+    }
+
+    /// Replays all findings, and returns those that fail, each with its replay.
+    pub(crate) fn replay(
         &mut self,
-        stories: &Catalog,
         pool: &mut Pool,
         known: &KnownFailures,
-        has_fixed_bugs: bool,
-        on_failure: &mut dyn FnMut(&SavedRun, SavedRun) -> Result<(), CommandError>,
-    ) -> Result<String, CommandError> {
-        for (_, finding) in &mut self.findings {
-            continue_past_known(finding, known);
-        }
-        let replays = pool.run_all(self.findings.iter().map(|(_, finding)| finding.replay()).collect())?;
-        let mut failing = BTreeSet::new();
-        let mut undecided = BTreeMap::new();
-        for ((path, finding), replay) in self.findings.iter().zip(replays) {
-            // The build that saved a finding must fail again. If it does not, the cause cannot be a fix.
-            if let Some(why) = finding.why_unexplained(path, &replay) {
-                undecided.insert(path.display().to_string(), why);
-                self.undecided_stories.insert(finding.recipe.story.clone());
-            }
+    ) -> Result<Vec<(KeptFinding, RunResult)>, CommandError> {
+        self.findings.iter_mut().for_each(|kept| continue_past_known(&mut kept.finding, known));
+        let replays = pool.run_all(self.findings.iter().map(|kept| kept.finding.replay()).collect())?;
+        let mut failed = Vec::new();
+        for (kept, replay) in self.findings.clone().into_iter().zip(replays) {
+            let KeptFinding { path, finding } = &kept;
+            self.withdraw_fixes(&replay);
             let recurs = !replay.failures.is_empty() && finding.is_repeated_by(&replay);
-            let fails =
-                recurs || replay.failures.iter().any(|failure| is_unexpected(failure, finding, known));
-            if fails {
-                FixRecord::withdraw_if_back(finding, path, &replay);
-                failing.insert(path);
-                on_failure(finding, finding.renewed(replay))?;
-            }
+            let fails = recurs || has_unexpected_failure(&replay, finding, known);
+            // The build that saved a finding must fail again. If it does not, the cause cannot be a fix.
+            let unexplained = finding.why_unexplained(path, &replay);
             // A bug that is listed as open needs no proof of a fix.
             let is_listed = |failure: &&Failure| known.entry(failure, &finding.recipe.story).is_some();
-            let is_open = !has_fixed_bugs && finding.failures().iter().all(is_listed);
-            if !recurs && may_be_stale(finding) {
-                if is_open && lacks_rate(finding, path) {
-                    let why = "its similar runs, since it is listed as known and has no failure rate";
-                    self.unverified
-                        .insert(path.display().to_string(), Remark::FindingNotRun { why }.to_string());
-                    continue;
+            let is_open = self.has_open_bugs && finding.failures().iter().all(is_listed);
+            if !recurs && (may_be_stale(finding) || unexplained.is_some()) {
+                if is_open && lacks_rate(finding, path) && unexplained.is_none() {
+                    self.skip(path, "its similar runs, since it is listed as known and has no failure rate");
+                } else {
+                    self.waiting.push_back((kept.clone(), is_open));
                 }
-                let status = try_similar_runs(finding, path, stories, pool)?;
-                let is_fixed = status.is_fixed();
-                if self.is_verbose || !is_fixed {
-                    print_wrapped_note(status.in_corpus(path, str::to_owned));
-                }
-                if let Some(failed_run) = status.finding() {
-                    failing.insert(path);
-                    on_failure(finding, failed_run.clone())?;
-                } else if !is_fixed {
-                    undecided.insert(path.display().to_string(), status.to_string());
-                    if !is_open {
-                        self.undecided_stories.insert(finding.recipe.story.clone());
-                    }
-                }
-            } else if !fails {
+            }
+            if let Some(why) = unexplained {
+                self.leave_undecided(&kept, why, false);
+            }
+            if fails {
+                self.failing.insert(path.clone());
+                failed.push((kept, replay));
+            } else if !may_be_stale(finding) {
                 warn_of_unused_streams(finding, path, pool)?;
             }
         }
-        let summary = self.summary(failing.len(), undecided.len());
-        self.unverified.extend(undecided);
-        Ok(summary)
+        Ok(failed)
     }
 
-    fn summary(&self, failing: usize, undecided: usize) -> String {
+    /// Makes the similar runs of the next finding whose replay has lacked its failure. Returns what they show.
+    pub(crate) fn verify_next(
+        &mut self,
+        stories: &Catalog,
+        pool: &mut Pool,
+        progress: &dyn Fn(String),
+    ) -> Result<Option<(KeptFinding, FixStatus)>, CommandError> {
+        let Some((kept, is_open)) = self.waiting.pop_front() else { return Ok(None) };
+        let status = try_similar_runs(&kept, stories, pool, progress)?;
+        if status.finding().is_some() {
+            self.failing.insert(kept.path.clone());
+        } else if !status.is_fixed() {
+            self.leave_undecided(&kept, status.to_string(), is_open);
+        }
+        Ok(Some((kept, status)))
+    }
+
+    /// Makes the next fix of each failure that `outcome` has again need a whole verification.
+    pub(crate) fn withdraw_fixes(&self, outcome: &RunResult) {
+        for kept in self.findings.iter().filter(|kept| kept.finding.recipe.story == outcome.story) {
+            FixRecord::withdraw_if_back(&kept.finding, &kept.path, outcome);
+        }
+    }
+
+    /// Returns the failures of a finding that count as fixed.
+    pub(super) fn fixed_bugs<'a>(&self, kept: &'a KeptFinding) -> Vec<&'a Failure> {
+        if self.has_open_bugs { Vec::new() } else { kept.finding.failures() }
+    }
+
+    /// Returns whether a finding keeps this story from passing, although it does not fail.
+    pub(super) fn is_undecided(&self, story: &str) -> bool {
+        self.without_story > 0 || self.undecided.values().flatten().any(|name| name == story)
+    }
+
+    pub(super) fn summary(&self) -> String {
+        let failing = self.failing.len();
         let mut summary =
             format!("{} run, {failing} still failing", counted(self.findings.len() as u64, "finding"));
         for (count, what) in [
-            (undecided, "pass, but are not shown to be fixed"),
+            (self.undecided.len(), "pass, but are not shown to be fixed"),
             (self.without_story, "not run, of stories that do not exist"),
             (self.planted, "not run, of planted bugs"),
         ] {
@@ -166,17 +190,6 @@ impl Corpus {
         }
         summary
     }
-}
-
-fn json_files(folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
-    let shown = folder.display();
-    let entries = std::fs::read_dir(folder).map_err(|error| {
-        CommandError::usage(format!("--corpus {shown}: {error}; correct the path, or create the folder"))
-    })?;
-    let mut paths = entries.map(|entry| entry.map(|entry| entry.path())).collect::<Result<Vec<_>, _>>()?;
-    paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
-    paths.sort();
-    Ok(paths)
 }
 
 /// Returns whether a replay could pass although the finding's bug is still there, because the code may have changed.
@@ -190,18 +203,19 @@ fn lacks_rate(finding: &SavedRun, path: &Path) -> bool {
         || !finding.is_of_this_build() && finding.profile().is_loaded_from_file()
 }
 
-/// Returns whether a failure in the replay of `finding` must be reported.
-fn is_unexpected(failure: &Failure, finding: &SavedRun, known: &KnownFailures) -> bool {
+/// Returns whether the replay of `finding` has another failure that must be reported.
+fn has_unexpected_failure(replay: &RunResult, finding: &SavedRun, known: &KnownFailures) -> bool {
     // After a fix, a shrunk run may test too little to pass. That is left to the similar runs.
-    let is_only_undecided = !failure.verdict.is_failure() && may_be_stale(finding);
-    !is_only_undecided && known.entry(failure, &finding.recipe.story).is_none()
+    let may_be_undecided = may_be_stale(finding) || replay.tested.untested_runs() > 0;
+    let mut unlisted = replay.failures.iter().filter(|it| known.entry(it, &finding.recipe.story).is_none());
+    unlisted.any(|failure| failure.verdict.is_failure() || !may_be_undecided)
 }
 
 fn try_similar_runs(
-    finding: &SavedRun,
-    path: &Path,
+    KeptFinding { path, finding }: &KeptFinding,
     stories: &Catalog,
     pool: &mut Pool,
+    progress: &dyn Fn(String),
 ) -> Result<FixStatus, CommandError> {
     let programs = Attachments::read(path).programs;
     // With the same programs, a pass shows only that this build simulates other runs than the one that saved it.
@@ -212,7 +226,8 @@ fn try_similar_runs(
         let stored = stored_rate(finding, path);
         // Whatever another build has measured, this one may not find the failure at all.
         let is_upgraded = !finding.is_of_this_build();
-        if is_only_upgraded || !is_upgraded && !stored.is_vague() {
+        let has_recording = finding.profile().is_loaded_from_file();
+        if !has_recording || is_only_upgraded || !is_upgraded && !stored.is_vague() {
             return Ok(stored);
         }
         // The recorded story came with the finding, so it may run commands on the host only if the user has it too.
@@ -222,14 +237,14 @@ fn try_similar_runs(
         Ok(measured.filter(|rate| is_upgraded || rate.tries > stored.tries).unwrap_or(stored))
     };
     let mut record = FixRecord::read(finding, path, stories).unless(is_only_upgraded);
-    // `drop` discards the progress notes.
-    let status = verify_kept(finding, &mut record, baseline, pool, &drop)?;
+
+    let status = verify_kept(finding, &mut record, baseline, pool, progress)?;
     Ok(if is_only_upgraded { status.into_unchanged() } else { status })
 }
 
 /// Makes the runs of a finding continue past the failures in `known`, except for the finding's own. If `known` lists
 /// only some of the finding's failures, the finding keeps only the unlisted ones.
-pub(crate) fn continue_past_known(finding: &mut SavedRun, known: &KnownFailures) {
+fn continue_past_known(finding: &mut SavedRun, known: &KnownFailures) {
     let mut own: Vec<Failure> = finding.failures().into_iter().cloned().collect();
     let is_unlisted = |failure: &Failure| known.entry(failure, &finding.recipe.story).is_none();
     if own.iter().any(is_unlisted) {

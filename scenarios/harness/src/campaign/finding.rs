@@ -1,6 +1,6 @@
 //! Reads and writes findings, the files from which a failure replays, and compares a replay with its finding.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::{fs, io};
 
 use serde::de::DeserializeOwned;
@@ -100,11 +100,6 @@ impl SavedRun {
         Self { summary: self.summary.clone(), ..Self::new(&self.recipe, replay) }
     }
 
-    /// Returns the path under which the finding is saved in `folder`.
-    pub(crate) fn path_in(&self, folder: &Path) -> PathBuf {
-        free_path(folder.join(self.file_name()), &self.expected.as_ref().map(ids_of).unwrap_or_default())
-    }
-
     /// Returns the usual name of the finding's file.
     pub fn file_name(&self) -> String {
         file_name(&self.recipe)
@@ -120,12 +115,18 @@ impl SavedRun {
     /// the planners decided in each storm.
     pub(crate) fn replay(&self) -> Recipe {
         let Some(run) = &self.expected else { return self.migrated() };
-        self.migrated().with_scripts(&run.scripts).with_settings(run.settings.clone())
+        let recipe = self.migrated().with_scripts(&run.scripts).with_settings(run.settings.clone());
+        Recipe { focus: self.ids(), ..recipe }
     }
 
     /// Returns the failures that this finding stands for.
     pub(crate) fn failures(&self) -> Vec<&Failure> {
         self.expected.as_ref().map(RunResult::main_failures).unwrap_or_default()
+    }
+
+    /// Returns the ids of these failures.
+    pub(crate) fn ids(&self) -> Vec<String> {
+        self.failures().into_iter().map(Failure::id).collect()
     }
 
     /// Returns whether this finding records a misbehaviour of the system under test, rather than a limit or a mistake
@@ -193,42 +194,24 @@ impl SavedRun {
         })
     }
 
-    /// Returns the content of the file, for a finding whose story is not loaded from a file.
-    pub(crate) fn text_with_rate(&self, reproduction: Reproduction) -> io::Result<Vec<u8>> {
-        self.text(Some(Attachments { reproduction, ..Attachments::default() }))
-    }
-
-    /// Returns the content of the file. If there are attachments, the environment may be kept too.
-    pub(crate) fn text(&self, mut attachments: Option<Attachments>) -> io::Result<Vec<u8>> {
-        if let Some(attachments) = &mut attachments {
-            attachments.environment_id =
-                self.is_of_this_program().then(|| EnvironmentHashes::current().keep()).flatten();
-        }
-        let revision = self.is_of_this_build().then_some(REVISION);
-        let attachments = Attachments { revision, ..attachments.unwrap_or_default() };
-        let stored = FindingFile { finding: self, attachments };
-        Ok(crate::support::pretty(&stored)?.into_bytes())
-    }
-
     /// Returns the JSON to write to `path`. For a story file, it also stores the recorded inputs next to `path`, unless
     /// that is stdout or not a regular file.
-    #[doc(hidden)]
     pub fn text_with_inputs(&self, stories: &Catalog, path: &Path) -> io::Result<Vec<u8>> {
-        self.text_with_inputs_and_rate(stories, path, Reproduction::default())
+        self.text(path, Some(stories), Reproduction::default())
     }
 
-    /// Like `text_with_inputs`, and also stores how often similar runs have reproduced the failure.
-    pub(crate) fn text_with_inputs_and_rate(
+    /// Does the same, but stores no inputs without `stories`. `reproduction` is how often similar runs fail.
+    pub(crate) fn text(
         &self,
-        stories: &Catalog,
         path: &Path,
+        stories: Option<&Catalog>,
         reproduction: Reproduction,
     ) -> io::Result<Vec<u8>> {
-        let mut programs = stories.hashes(&self.recipe.story).cloned();
+        let mut programs = stories.and_then(|stories| stories.hashes(&self.recipe.story)).cloned();
         let is_stream =
             path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|file| !file.is_file());
         let mut inputs = None;
-        if self.profile().is_loaded_from_file() && !is_stream {
+        if stories.is_some() && self.profile().is_loaded_from_file() && !is_stream {
             match InputStore::next_to(path).and_then(|store| inputs::save(&self.recipe.story, &store)) {
                 Ok(manifest_hash) => inputs = Some(manifest_hash),
                 // The finding matters more than its inputs.
@@ -241,7 +224,10 @@ impl SavedRun {
                 *hash = kept.map_or_else(|_| PRIVATE.to_owned(), |name| format!("{PRIVATE} {name}"));
             }
         }
-        self.text(Some(Attachments { programs, inputs, reproduction, ..Attachments::default() }))
+        let revision = self.is_of_this_build().then_some(REVISION);
+        let environment_id = self.is_of_this_program().then(|| EnvironmentHashes::current().keep()).flatten();
+        let attachments = Attachments { programs, inputs, reproduction, revision, environment_id };
+        Ok(crate::support::pretty(&FindingFile { finding: self, attachments })?.into_bytes())
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.
@@ -272,27 +258,6 @@ pub(crate) fn file_name(recipe: &Recipe) -> String {
         name.push_str(&format!("-{:08x}", fnv1a(&text)));
     }
     name + ".json"
-}
-
-/// Returns the ids of a run's failures.
-pub(crate) fn ids_of(outcome: &RunResult) -> Vec<String> {
-    outcome.failures.iter().map(|failure| failure.id()).collect()
-}
-
-/// Returns the path for a finding with the failures `ids`. That is `usual`, unless this would replace the finding of
-/// another failure: then the first id becomes part of the name.
-pub(crate) fn free_path(usual: PathBuf, ids: &[String]) -> PathBuf {
-    let is_covered = |old: SavedRun| old.failures().iter().all(|failure| ids.contains(&failure.id()));
-    let is_free = |path: &PathBuf| !path.is_file() || SavedRun::load(path).is_ok_and(is_covered);
-    let name = usual.file_name().unwrap_or_default().to_string_lossy();
-    let endings = [".min.json", ".other.json", ".json"];
-    let (stem, ending) =
-        endings.iter().find_map(|it| Some((name.strip_suffix(it)?, *it))).unwrap_or((&name, ""));
-    let id = ids.first().map_or("", String::as_str);
-    // Two runs may share their first failure, and differ in another.
-    let numbers = std::iter::once(String::new()).chain((2..).map(|number: u64| format!("-{number}")));
-    let others = numbers.map(|number| usual.with_file_name(format!("{stem}-{id}{number}{ending}")));
-    std::iter::once(usual.clone()).chain(others).find(is_free).unwrap_or(usual.clone())
 }
 
 /// Reads the file of a finding, and checks its format.

@@ -14,6 +14,7 @@ mod finding;
 mod first_run;
 mod format;
 mod job_array;
+mod keep;
 mod limits;
 mod lock;
 mod merge;
@@ -53,14 +54,13 @@ use crate::support::CommandError;
 use admission::{AssignedRun, BudgetGate, StoryCost};
 pub(crate) use budget::BudgetClock;
 pub use budget::TimeBudget;
-use corpus::Corpus;
-pub(crate) use corpus::{continue_past_known, story_near, unused_streams};
+
+pub(crate) use corpus::{Corpus, story_near, unused_streams};
 pub use finding::manifest_of;
-pub(crate) use finding::{
-    Attachments, SavedRun, file_name, free_path, ids_of, read_finding, replayable_manifest,
-};
+pub(crate) use finding::{Attachments, SavedRun, file_name, read_finding, replayable_manifest};
 pub(crate) use first_run::FirstRun;
 pub(crate) use job_array::shard_of_environment;
+pub(crate) use keep::{KeptFinding, free_path};
 pub use limits::{Limits, Workers, cores};
 use lock::StateLock;
 pub(crate) use merge::{ShardResult, merge};
@@ -79,7 +79,7 @@ pub(crate) use tally::{FailureReport, Rejection, StoryTally};
 pub(crate) use timer::{TimeSpent, Timer};
 pub(crate) use verify::{
     FixRecord, FixStatus, OnExt4, SimilarRuns, has_same_simulator, measure, measure_rare_finding,
-    measure_recorded, stored_rate, verify, verify_kept,
+    measure_recorded, stored_rate, verify,
 };
 pub(crate) use worker::serve;
 
@@ -97,8 +97,7 @@ pub(crate) struct Campaign {
     command: Option<serde_json::Value>,
     /// The findings that run before the campaign's own seeds.
     corpus: Option<Corpus>,
-    /// The findings of the corpus, once it has run. A seed may show that one of them is not fixed after all.
-    corpus_findings: Vec<(PathBuf, SavedRun)>,
+
     folder: PathBuf,
     state_file: PathBuf,
     is_resumed: bool,
@@ -204,7 +203,7 @@ impl Campaign {
                 file.display()
             )));
         }
-        let read = |corpus: &PathBuf| Corpus::read(corpus, stories, &chosen);
+        let read = |corpus: &PathBuf| Corpus::of_campaign(corpus, stories, &chosen);
         let corpus = state.corpus.as_ref().map(read).transpose()?;
         let folder = file.parent().unwrap_or(Path::new("")).to_owned();
         if state.plan.records_coverage {

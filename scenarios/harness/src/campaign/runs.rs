@@ -3,18 +3,19 @@
 
 use std::cell::{Cell, RefCell};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::blocks::SeedBlocks;
 use super::tally::rehearsal::{self, RehearsalSummary};
 use super::{
-    AssignedRun, BudgetGate, Campaign, KnownFailures, Pool, Recipe, RunRequest, SavedRun, StoryTally,
-    cannot_write, write_atomically,
+    AssignedRun, BudgetGate, Campaign, KeptFinding, KnownFailures, Pool, Recipe, RunRequest, SavedRun,
+    StoryTally, cannot_write,
 };
 use crate::outcome::{Failure, RunOptions, RunResult, StoryKind, Tolerance};
 use crate::run::source_coverage;
 use crate::story::Story;
-use crate::support::CommandError;
+use crate::support::claims::resolve;
+use crate::support::{CommandError, print_wrapped_note};
 
 /// The CPU time of a batch of quick seeds, and their maximum number.
 const BATCH_SECONDS: f64 = 0.05;
@@ -22,8 +23,8 @@ const MAX_BATCH: usize = 64;
 
 /// What a campaign reports while it runs.
 pub(crate) enum CampaignEvent<'a> {
-    /// A run with a new failure that is not known, or a failed run of the corpus, and the arguments that replay it.
-    Failure(&'a RunResult, &'a str),
+    /// A run with a new failure that is not known, or a failed run of the corpus.
+    Failure(&'a RunResult),
     /// This many runs of a batch have passed, and these are the tallies with them.
     Passed(u64, &'a [StoryTally]),
     /// Another run was counted, and these are the tallies with it.
@@ -33,30 +34,38 @@ pub(crate) enum CampaignEvent<'a> {
 type ReportEvent<'a> = &'a mut dyn FnMut(CampaignEvent<'_>) -> io::Result<()>;
 
 impl Campaign {
-    /// Replays the findings of the corpus, unless there is none or it has already run. Returns a summary.
+    /// Replays the findings of the corpus, unless there is none or it has already run. Returns its folder and a summary.
+    /// If `is_verbose`, a finding that is shown to be fixed gets a note too.
     pub(crate) fn run_corpus(
         &mut self,
         pool: &mut Pool,
         known: &KnownFailures,
+        is_verbose: bool,
         report: ReportEvent<'_>,
-    ) -> Result<Option<String>, CommandError> {
-        let Some(mut corpus) = self.corpus.take() else { return Ok(None) };
+    ) -> Result<Option<(PathBuf, String)>, CommandError> {
+        let (Some(folder), Some(mut corpus)) = (self.state.corpus.clone(), self.corpus.take()) else {
+            return Ok(None);
+        };
         let cpu_ms = self.cpu_clock(pool);
-        let has_fixed_bugs = corpus.has_fixed_bugs(&self.folder);
-        let summary =
-            corpus.run(&self.stories.clone(), pool, known, has_fixed_bugs, &mut |original, failed| {
-                let fixed = if has_fixed_bugs { original.failures() } else { Vec::new() };
-                self.count_corpus_run(failed, &fixed, known, report)
-            })?;
-        for tally in &mut self.state.tallies {
-            tally.has_unverified_finding =
-                corpus.has_orphan || corpus.undecided_stories.contains(&tally.story);
+        corpus.has_open_bugs = resolve(&folder) == resolve(&self.folder);
+        for (kept, replay) in corpus.replay(pool, known)? {
+            self.count_corpus_run(kept.finding.renewed(replay), &corpus.fixed_bugs(&kept), known, report)?;
         }
-        self.state.corpus_skipped = corpus.unverified;
-        self.corpus_findings = corpus.findings;
+        while let Some((kept, status)) = corpus.verify_next(&self.stories, pool, &drop)? {
+            if is_verbose || !status.is_fixed() {
+                print_wrapped_note(status.in_corpus(&kept.path, str::to_owned));
+            }
+            if let Some(failed) = status.finding() {
+                self.count_corpus_run(failed.clone(), &corpus.fixed_bugs(&kept), known, report)?;
+            }
+        }
+        for tally in &mut self.state.tallies {
+            tally.has_unverified_finding = corpus.is_undecided(&tally.story);
+        }
+        self.state.corpus_skipped = corpus.unverified.clone();
         self.state.cpu_ms = cpu_ms();
         self.state.corpus = None;
-        Ok(Some(summary))
+        Ok(Some((folder, self.corpus.insert(corpus).summary())))
     }
 
     /// Saves and reports a failed run of the corpus, which is counted apart from the seeds. A failure that repeats one
@@ -68,20 +77,23 @@ impl Campaign {
         known: &KnownFailures,
         report: ReportEvent<'_>,
     ) -> Result<(), CommandError> {
-        let path = self.save_finding(&run)?;
-        let tally = self.state.tallies.iter_mut().find(|tally| tally.story == run.recipe.story);
-        let (Some(tally), Some(mut outcome)) = (tally, run.expected.clone()) else { return Ok(()) };
-        // Refer to the file, unless story, seed, bug and schedule are enough to replay the run.
-        outcome.file = (!run.recipe.is_plain()).then(|| path.display().to_string());
+        let Some(outcome) = &run.expected else { return Ok(()) };
+        let kept = self.keep_failures(&run, &outcome.failures)?;
+        let tally = self.tally_of(&run.recipe.story)?;
         let regressions: Vec<_> =
             fixed.iter().flat_map(|old| outcome.recurrences(old, Tolerance::OtherBuild)).collect();
         tally.regressions.extend(regressions.iter().map(|failure| failure.key()));
-        let has_unknown =
-            outcome.failures.iter().any(|failure| known.entry(failure, &run.recipe.story).is_none());
-        if !regressions.is_empty() || has_unknown {
-            report(CampaignEvent::Failure(&outcome, &outcome.reference()))?;
+        let has_unknown = outcome.failures.iter().any(|it| known.entry(it, &run.recipe.story).is_none());
+        for (index, KeptFinding { path, finding }) in kept.iter().enumerate() {
+            // Refer to the file, unless story, seed, bug and schedule are enough to replay the failure.
+            let file = (kept.len() > 1 || !run.recipe.is_plain()).then(|| path.display().to_string());
+            let named = RunResult { file, ..outcome.clone() };
+            if index == 0 && (!regressions.is_empty() || has_unknown) {
+                report(CampaignEvent::Failure(&named))?;
+            }
+            let failures = finding.failures().into_iter().cloned().collect();
+            tally.corpus_failures.insert(named.reference(), RunResult { failures, ..named });
         }
-        tally.corpus_failures.insert(outcome.reference(), outcome);
         Ok(())
     }
 
@@ -235,29 +247,22 @@ impl Campaign {
     ) -> Result<(), CommandError> {
         let known = outcome.failures.iter().filter(|failure| outcome.rules.knows(failure)).count();
         let has_unknown = known < outcome.failures.len();
-        for (path, finding) in
-            self.corpus_findings.iter().filter(|(_, kept)| kept.recipe.story == outcome.story)
-        {
-            super::FixRecord::withdraw_if_back(finding, path, &outcome);
-        }
-        let path = (!outcome.failures.is_empty() && self.lock.is_some())
-            .then(|| SavedRun::new(&request.recipe, outcome.clone()).path_in(&self.folder));
+        self.corpus.iter().for_each(|corpus| corpus.withdraw_fixes(&outcome));
+        let saves_findings = self.lock.is_some();
         // A replay by seed alone may stop at the known failure and miss the others, so refer to the finding.
-        if known > 0 && outcome.failures.len() > 1 {
-            outcome.file = path.as_ref().map(|path| path.display().to_string());
+        if saves_findings && known > 0 && outcome.failures.len() > 1 {
+            let path = SavedRun::new(&request.recipe, outcome.clone()).path_in(&self.folder);
+            outcome.file = Some(path.display().to_string());
         }
-        let Some(tally) = self.state.tallies.iter_mut().find(|tally| tally.story == outcome.story) else {
-            let text = format!("a worker ran `{}`, which was not asked for", outcome.story);
-            return Err(CommandError::Internal(text));
+        let update = self.tally_of(&outcome.story)?.count(&outcome);
+        let saved = if saves_findings && update.needs_file {
+            self.keep_samples(&request.recipe, &outcome)
+        } else {
+            Ok(())
         };
-        let update = tally.count_saved(&outcome, path.as_deref().and_then(Path::file_name));
-        let mut saved = Ok(());
-        if update.needs_file && path.is_some() {
-            saved = self.save_finding(&SavedRun::new(&request.recipe, outcome.clone())).map(drop);
-        }
         // Report the failure even if it could not be saved.
         if update.is_new && has_unknown {
-            report(CampaignEvent::Failure(&outcome, &outcome.reference()))?;
+            report(CampaignEvent::Failure(&outcome))?;
         }
         saved?;
         self.state.mark_done(request.tag as u64);
@@ -267,12 +272,41 @@ impl Campaign {
         Ok(report(CampaignEvent::Counted(request, &outcome, &self.state.tallies))?)
     }
 
-    fn save_finding(&self, finding: &SavedRun) -> Result<PathBuf, CommandError> {
-        let path = finding.path_in(&self.folder);
-        let failed = |error| cannot_write(&self.folder, &error);
-        let text = finding.text_with_inputs(&self.stories, &path).map_err(failed)?;
-        write_atomically(&path, &text).map_err(failed)?;
-        Ok(path)
+    fn tally_of(&mut self, story: &str) -> Result<&mut StoryTally, CommandError> {
+        let tally = self.state.tallies.iter_mut().find(|tally| tally.story == story);
+        tally
+            .ok_or_else(|| CommandError::Internal(format!("a worker ran `{story}`, which was not asked for")))
+    }
+
+    /// Saves the findings that the tally wants of a run, and tells it their names. The run's first failure always gets
+    /// one, since the text of the run may refer to it.
+    fn keep_samples(&mut self, recipe: &Recipe, outcome: &RunResult) -> Result<(), CommandError> {
+        let tally = self.tally_of(&outcome.story)?;
+        let mut wanted = outcome.failures.clone();
+        wanted.retain(|it| outcome.failures.first() == Some(it) || tally.file_of(it, outcome.seed).is_some());
+        let kept = self.keep_failures(&SavedRun::new(recipe, outcome.clone()), &wanted)?;
+        let tally = self.tally_of(&outcome.story)?;
+        // If two findings stand for a failure, the earlier one gives the name.
+        for KeptFinding { path, finding } in kept.iter().rev() {
+            for failure in finding.failures() {
+                if let (Some(file), Some(name)) = (tally.file_of(failure, outcome.seed), path.file_name()) {
+                    *file = name.display().to_string();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Saves as many findings of a run as it takes for each of `failures` to have one.
+    fn keep_failures(&self, run: &SavedRun, failures: &[Failure]) -> Result<Vec<KeptFinding>, CommandError> {
+        let mut all = Vec::<KeptFinding>::new();
+        for failure in failures {
+            if all.iter().all(|kept| !kept.finding.failures().contains(&failure)) {
+                let kept = run.clone().led_by(failure).keep_in(&self.folder, Some(&self.stories));
+                all.push(kept.map_err(|error| cannot_write(&self.folder, &error))?);
+            }
+        }
+        Ok(all)
     }
 
     /// Returns a function that reads the CPU milliseconds of the campaign's runs, including those before a resumption.

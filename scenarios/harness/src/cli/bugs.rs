@@ -1,7 +1,6 @@
 //! `stormglass bugs`: switches on each planted bug, to show that the checks of its story find it. A *harmless variant*
 //! is planted in the same way, but the checks must not report it.
 
-use std::cell::RefCell;
 use std::time::Duration;
 
 use clap::Args;
@@ -11,7 +10,7 @@ use stormglass_sim::Schedule;
 
 use super::progress::Progress;
 use super::{args, select};
-use crate::campaign::{Pool, RunRequest, Schedules, Workers};
+use crate::campaign::{Pool, Schedules, Workers};
 use crate::outcome::{RunResult, Verdict};
 use crate::report::title;
 use crate::run::Catalog;
@@ -133,26 +132,22 @@ impl BugSearch {
         let pool_cpu = pool.cpu_seconds();
         let cpu_at_start = pool_cpu.get();
         let used_cpu = || pool_cpu.get() - cpu_at_start;
-        let earliest = RefCell::<Option<FailedSeed>>::default();
-        let mut next = || {
-            let index = self.started_seeds;
-            if earliest.borrow().is_some() || index >= max_seeds || used_cpu() >= max_cpu {
-                return None;
-            }
-            self.started_seeds += 1;
-            let recipe = options.schedule.recipe(story, options.from.wrapping_add(index), Some(self.bug));
-            Some(recipe.request().tagged(index as usize))
-        };
-        let mut done = |request: &RunRequest, outcome: RunResult| {
+        let (bug, mut earliest) = (Some(self.bug), None::<FailedSeed>);
+        let indices =
+            (0..max_seeds).take_while(|_| used_cpu() < max_cpu).inspect(|_| self.started_seeds += 1);
+        let recipes =
+            indices.map(|index| options.schedule.recipe(story, options.from.wrapping_add(index), bug));
+        pool.run_until(recipes, &mut |request, outcome| {
             progress.step();
-            let is_earliest = earliest.borrow().as_ref().is_none_or(|failed| request.tag < failed.index);
-            if outcome.verdict.is_failure() && is_earliest {
-                earliest.replace(Some(FailedSeed { index: request.tag, outcome, cpu_seconds: used_cpu() }));
+            if outcome.verdict.is_failure()
+                && earliest.as_ref().is_none_or(|failed| request.tag < failed.index)
+            {
+                earliest = Some(FailedSeed { index: request.tag, outcome, cpu_seconds: used_cpu() });
             }
-        };
-        pool.drive(&mut next, &mut done)?;
+            earliest.is_some()
+        })?;
         // A bug caught after the budget ran out counts as missed.
-        let failed = earliest.into_inner().filter(|failed| failed.cpu_seconds <= max_cpu);
+        let failed = earliest.filter(|failed| failed.cpu_seconds <= max_cpu);
         if options.cpu.is_some() {
             self.cpu = Some(failed.as_ref().map_or_else(used_cpu, |failed| failed.cpu_seconds));
         }

@@ -54,13 +54,20 @@ fn write_failure(
         _ => Recipe::of(outcome),
     };
     let id = failure.id();
-    let suffix = if outcome.failures.first() == Some(failure) { String::new() } else { format!("-{id}") };
+    // The failures of one violation are shrunk one by one, since each has its own report.
+    let recipe = Recipe { focus: vec![id.clone()], ..recipe };
+    // A finding of the corpus may be one of several of its run.
+    let suffix = if runs.is_some() && outcome.failures.first() == Some(failure) {
+        String::new()
+    } else {
+        format!("-{id}")
+    };
     let name = format!("{}{suffix}.html", recipe.name());
     let budget = ShrinkBudget { budget: SHRINK_RUNS_PER_PAGE, ..default_budget(outcome.profile, workers) };
     if failure.verdict.is_failure() || failure.is_of_system() {
         print_wrapped_note(format!("shrinking {replay} for its HTML report"));
     }
-    let (focus, reference, page) = (Some(*failure), replay.clone(), folder.join(&name));
-    FailureJob { stories, recipe, focus, budget, finding: None, reference, page }.handle(&mut |_| {})?.page?;
+    let (reference, page) = (replay.clone(), folder.join(&name));
+    FailureJob { stories, recipe, budget, finding: None, reference, page }.handle(&mut |_| {})?.page?;
     Ok(name)
 }

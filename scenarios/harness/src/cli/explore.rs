@@ -14,7 +14,7 @@ use super::progress::Progress;
 use super::run_name::RunName;
 use super::select;
 use super::subject::RunArgs;
-use crate::campaign::{Recipe, SavedRun, write_atomically};
+use crate::campaign::{Recipe, SavedRun};
 use crate::outcome::{RunOrigin, RunResult, Verdict};
 use crate::run::Catalog;
 use crate::support::{CommandError, CommandResult, Stopwatch, print_json, print_line, shell_word, span};
@@ -98,10 +98,7 @@ impl ExploreCommand {
         found: Option<SavedRun>,
         took: Duration,
     ) -> CommandResult {
-        let save = |finding: &SavedRun| {
-            let path = finding.path_in(&self.findings);
-            write_atomically(&path, &finding.text(None)?).map(|()| path)
-        };
+        let save = |finding: &SavedRun| finding.clone().keep_in(&self.findings, None).map(|kept| kept.path);
         let file = found.as_ref().map(save).transpose().map_err(|error| {
             CommandError::Internal(format!("--findings {}: {error}", self.findings.display()))
         })?;

@@ -13,7 +13,7 @@ use super::progress::Progress;
 use super::subject::InputSource;
 use crate::campaign::{
     BudgetClock, FixRecord, FixStatus, SavedRun, TimeBudget, Workers, measure, measure_recorded, stored_rate,
-    verify, write_atomically,
+    verify,
 };
 use crate::outcome::{Failure, RunResult, Verdict};
 use crate::report;
@@ -109,14 +109,11 @@ impl FixSearch {
         let can_wait = new_finding.profile().is_loaded_from_file();
         let measuring_time = clock.left(time).map(|left| if can_wait { Duration::ZERO } else { left / 10 });
         let new_rate = measure(new_finding, pool, UNLIMITED_RUNS, measuring_time)?;
-        let path = new_finding.path_in(Path::new("findings"));
-        let text = new_finding.text_with_inputs_and_rate(stories, &path, new_rate);
+        let usual = Path::new("findings").join(new_finding.file_name());
+        let kept = new_finding.clone().keep(usual.clone(), Some(stories), new_rate);
         // Failing to save the finding must not hide the result of the search.
-        let saved = text.and_then(|text| write_atomically(&path, &text));
-        if let Err(error) = &saved {
-            print_note(format!("{} is not saved: {error}", path.display()));
-        }
-        Ok(Verification { failure, answer, file: saved.is_ok().then_some(path) })
+        let kept = kept.inspect_err(|error| print_note(format!("{} is not saved: {error}", usual.display())));
+        Ok(Verification { failure, answer, file: kept.ok().map(|kept| kept.path) })
     }
 }
 

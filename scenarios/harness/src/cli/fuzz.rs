@@ -307,22 +307,22 @@ impl FuzzCommand {
     ) -> CommandResult<()> {
         let pool = &mut self.workers.pool();
         let must_stop = Cell::new(false);
-        let report_failure = |outcome: &RunResult, replay: &str| {
+        let report_failure = |outcome: &RunResult| {
             if self.fail_fast && outcome.failures.first().is_some_and(|failure| failure.verdict.is_failure())
             {
                 must_stop.set(true);
             }
-            print_line(&report::failure(outcome, replay))
+            print_line(&report::failure(outcome, &outcome.reference()))
         };
         let is_verbose = self.publish.reports.verbose;
-        let folder = campaign.prepare_corpus(is_verbose);
+
         let mut has_failed = false;
-        let counts = campaign.run_corpus(pool, known, &mut |event| {
-            let CampaignEvent::Failure(outcome, replay) = event else { return Ok(()) };
+        let counts = campaign.run_corpus(pool, known, is_verbose, &mut |event| {
+            let CampaignEvent::Failure(outcome) = event else { return Ok(()) };
             has_failed = true;
-            report_failure(outcome, replay)
+            report_failure(outcome)
         })?;
-        if let (Some(folder), Some(counts)) = (folder, counts) {
+        if let Some((folder, counts)) = counts {
             if has_failed || is_verbose || counts.len() > WIDTH / 2 {
                 print_line(&wrapped(&format!("--corpus {}: {counts}", folder.display()), 0))?;
             } else {
@@ -338,7 +338,7 @@ impl FuzzCommand {
         progress.skip(campaign.done());
         let failed = |tallies: &[_]| format!("{} failed", VerdictCounts::of(tallies).failed);
         campaign.run(pool, known, &must_stop, &mut |event| match event {
-            CampaignEvent::Failure(outcome, replay) => progress.aside(|| report_failure(outcome, replay)),
+            CampaignEvent::Failure(outcome) => progress.aside(|| report_failure(outcome)),
             CampaignEvent::Passed(runs, tallies) => {
                 (0..runs).for_each(|_| progress.step_and(|| failed(tallies)));
                 Ok(())

@@ -2,19 +2,23 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::failure::{FailureJob, HandledFailure};
 use super::progress::Progress;
 use super::publish::ReportOptions;
+use super::shrink::default_budget;
 use crate::campaign::{
-    Campaign, CampaignEvent, CampaignPlan, CampaignResult, KnownFailures, Schedules, StoryTally, Timer,
-    Workers,
+    Campaign, CampaignEvent, CampaignPlan, CampaignResult, KeptFinding, KnownFailures, Recipe, Reproduction,
+    SavedRun, Schedules, StoryTally, TimeBudget, Timer, Workers, free_path,
 };
-use crate::outcome::{EXEC, Failure, RunResult, StoryKind, Verdict};
+use crate::diagnosis::shrink::{Minimality, ShrinkBudget};
+use crate::outcome::{EXEC, Failure, RunResult, StoryKind, Tolerance, Verdict};
 use crate::report::{self, Overview, VerdictCounts};
+use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::{CommandError, CommandResult, interrupt, shell_word};
+use crate::support::{CommandError, CommandResult, interrupt, link, print_note, shell_word, wrapped};
 use crate::sweep::SweepExtent;
 
 /// A campaign over several programs. The front end calls `begin`, `run` for each program, and `publish`.
@@ -53,6 +57,30 @@ pub struct EarlyEnd {
     pub error: CommandError,
     /// The command that runs the remaining seeds.
     pub resume: String,
+}
+
+/// A failure of a program, and the run that is to become its finding.
+pub struct ExecFailure<'a> {
+    /// The index of the program.
+    pub program: usize,
+    /// The run, with the saved command as its story.
+    pub recipe: Recipe,
+    /// How the run has ended in the campaign.
+    pub outcome: &'a RunResult,
+    /// The one of its failures that the finding stands for.
+    pub failure: &'a Failure,
+    /// The usual path of the finding.
+    pub path: PathBuf,
+}
+
+/// The smallest run of a failure of a program.
+pub struct ShrunkFinding {
+    /// How it ends.
+    pub outcome: RunResult,
+    /// Whether the failure needs each of the remaining faults and preemptions.
+    pub is_minimal: bool,
+    /// The lines that summarize the shrunk failure and give the location of its HTML report.
+    pub text: String,
 }
 
 pub(super) fn millis(time: Duration) -> u64 {
@@ -117,7 +145,7 @@ impl ExecCampaign {
             Progress::of_campaign(self.plan.seeds.filter(|_| cpu_budget_ms.is_none()), self.reports.verbose);
         let (mut pool, mut text) = (workers.pool(), None);
         let ran = campaign.run(&mut pool, &self.known, &Cell::new(false), &mut |event| match event {
-            CampaignEvent::Failure(outcome, _) => {
+            CampaignEvent::Failure(outcome) => {
                 let named = RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
                 text = Some(report::verdict(&named, false));
                 Ok(())
@@ -147,9 +175,61 @@ impl ExecCampaign {
         !crate::outcome::verdict::is_mostly_untested(tally.runs, tally.tested.untested_runs())
     }
 
-    /// Records the finding of the failure whose identity has this key.
-    pub fn add_finding(&mut self, program: usize, key: String, path: PathBuf) {
-        self.findings[program].insert(key, path);
+    /// Saves the finding of a failure, and shrinks it within `time`, unless that is zero.
+    pub fn keep(
+        &mut self,
+        stories: &Catalog,
+        failed: ExecFailure<'_>,
+        workers: Workers,
+        time: TimeBudget,
+    ) -> CommandResult<Option<ShrunkFinding>> {
+        let ExecFailure { program, recipe, outcome, failure, path } = failed;
+        let story_kind = stories.file(&recipe.story).map_err(CommandError::Usage)?.profile();
+        // A run cannot be repeated if its process died, which leaves no digest, or it ran out of CPU time or memory.
+        let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
+        // This run records the programs and files that it reads, so that the finding replays elsewhere.
+        let again = is_repeatable.then(|| workers.one().run(recipe.clone())).transpose()?;
+        let repeated =
+            again.iter().find_map(|run| Some((run, run.recurrences(failure, Tolerance::SameBuild).next()?)));
+        let (outcome, own) = repeated.unwrap_or((outcome, failure));
+        let (focus, mut outcome) =
+            (vec![own.id()], RunResult { story: recipe.story.clone(), ..outcome.clone() });
+        outcome.put_first(&focus);
+        let finding = SavedRun::new(&recipe, outcome);
+        let KeptFinding { path, .. } =
+            finding.keep(path, is_repeatable.then_some(stories), Reproduction::default())?;
+        self.findings[program].insert(failure.key(), path.clone());
+        if time.amount().is_zero() || !is_repeatable {
+            return Ok(None);
+        }
+        print_note(format!("shrinking {}", path.display()));
+        let page = path.with_extension("html");
+        let job = FailureJob {
+            stories,
+            finding: Some(free_path(path.with_extension("min.json"), &focus)),
+            recipe: Recipe { focus, ..recipe },
+            budget: ShrinkBudget { time, ..default_budget(story_kind, workers) },
+            reference: shell_word(&path.to_string_lossy()),
+            page: page.clone(),
+        };
+        let HandledFailure { outcome, shrunk, finding, excerpt, page: written, .. } =
+            job.handle(&mut |_| {})?;
+        self.findings[program].extend(finding.map(|shrunk| (failure.key(), shrunk)));
+        let note = |why: &CommandError| print_note(format!("{} is not shrunk: {why}", path.display()));
+        let Some((size, minimal)) = shrunk.and_then(|shrunk| shrunk.inspect_err(note).ok()) else {
+            return Ok(None);
+        };
+        written?;
+        let is_minimal = minimal >= Minimality::Operations;
+        let advice = if is_minimal { "" } else { "; `shrink` may remove more" };
+        let size = wrapped(&format!("shrunk to: {size}{advice}"), 2);
+        let text = format!("{size}\n{}  report:  {}", excerpt.text, link(&page)?);
+        Ok(Some(ShrunkFinding { outcome, is_minimal, text }))
+    }
+
+    /// Returns the finding of a failure, which is the shrunk one if there is one.
+    pub fn finding(&self, program: usize, failure: &Failure) -> Option<&Path> {
+        self.findings[program].get(&failure.key()).map(PathBuf::as_path)
     }
 
     /// Returns the verdict of the runs so far.
@@ -199,7 +279,7 @@ impl ExecCampaign {
         for (program, story) in overview.stories.iter_mut().enumerate() {
             story.name = &self.plan.stories[program];
             for failure in &mut story.failures {
-                failure.finding = self.findings[program].get(&failure.report.failure.key()).cloned();
+                failure.finding = self.finding(program, failure.report.failure).map(Path::to_owned);
                 if let Some(extent) = &self.extent {
                     // All trials have the same seed, so their faults take its place.
                     failure.facts[0] = format!("id {}", failure.report.failure.id());

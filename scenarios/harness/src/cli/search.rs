@@ -1,9 +1,7 @@
 //! Searches for the first seed at which a story fails, without a campaign's files.
 
-use std::cell::RefCell;
-
 use super::progress::Progress;
-use crate::campaign::{Limits, RunRequest, Schedules, cores, shard_of_environment};
+use crate::campaign::{Limits, Schedules, cores, shard_of_environment};
 use crate::outcome::{RunResult, Verdict};
 use crate::story::Story;
 use crate::support::CommandResult;
@@ -27,21 +25,18 @@ pub struct SeedSearch {
 /// Runs `seeds` in ascending order on all cores. It starts no more after a failure, and returns the lowest failing seed.
 pub fn search(story: &Story, bug: Option<&str>, seeds: std::ops::Range<u64>) -> CommandResult<SeedSearch> {
     let progress = Progress::new(Some(seeds.end - seeds.start));
-    let failure = RefCell::<Option<RunResult>>::default();
-    let (mut runs, mut events) = (0, 0);
-    let mut requests = seeds.map(|seed| Schedules::default().recipe(story, seed, bug).request());
-    let mut next = || if failure.borrow().is_none() { requests.next() } else { None };
-    let mut done = |_: &RunRequest, outcome: RunResult| {
+    let mut found = SeedSearch { runs: 0, events: 0, failure: None };
+    let recipes = seeds.map(|seed| Schedules::default().recipe(story, seed, bug));
+    Limits::default().pool(cores()).run_until(recipes, &mut |_, outcome| {
         progress.step();
-        runs += 1;
-        events += outcome.events;
-        let mut failure = failure.borrow_mut();
-        let is_lowest = failure.as_ref().is_none_or(|failure| outcome.seed < failure.seed);
+        found.runs += 1;
+        found.events += outcome.events;
+        let is_lowest = found.failure.as_ref().is_none_or(|failure| outcome.seed < failure.seed);
         // Verdicts are ordered by severity. This selects undecided, violated and broken runs.
         if outcome.verdict > Verdict::Excused && is_lowest {
-            *failure = Some(outcome);
+            found.failure = Some(outcome);
         }
-    };
-    Limits::default().pool(cores()).drive(&mut next, &mut done)?;
-    Ok(SeedSearch { runs, events, failure: failure.into_inner() })
+        found.failure.is_some()
+    })?;
+    Ok(found)
 }

@@ -12,9 +12,9 @@ use super::progress::Progress;
 use super::run_text::{Verbosity, excerpt_of_trace};
 use super::single_run::{repeat, repeat_with_trace};
 use super::subject::{RunArgs, SelectedRun};
-use crate::campaign::{OnExt4, SavedRun, TimeBudget, Workers, free_path, ids_of};
+use crate::campaign::{OnExt4, Recipe, SavedRun, TimeBudget, Workers, free_path};
 use crate::diagnosis::shrink::{
-    ExhaustedBudget, Minimality, OtherFailure, ShrinkBudget, ShrinkResult, shrink_and_save,
+    ExhaustedBudget, Minimality, OtherFailure, ShrinkBudget, ShrinkResult, shrink,
 };
 use crate::outcome::{Failure, RunResult, StoryKind, Tolerance};
 use crate::report;
@@ -92,8 +92,8 @@ impl SavedOtherFailure {
     /// unfixed bug would make later campaigns fail.
     fn save(OtherFailure { finding, size }: &OtherFailure, stories: &Catalog) -> CommandResult<Self> {
         let file = Path::new("findings").join(finding.file_name()).with_extension("other.json");
-        let ids = finding.expected.as_ref().map(ids_of).unwrap_or_default();
-        let file = output_or(None, free_path(file, &ids), FileKind::Finding)?;
+
+        let file = output_or(None, free_path(file, &finding.ids()), FileKind::Finding)?;
         write(&file, &finding.text_with_inputs(stories, &file)?)?;
         Ok(SavedOtherFailure {
             file,
@@ -189,7 +189,7 @@ impl ShrinkCommand {
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
         let finding = SavedRun { summary: shrunk.summary(), ..shrunk.finding.clone() };
         // Here `baseline` is how often similar runs fail, which `replay` needs to verify a fix.
-        write(&path, &finding.text_with_inputs_and_rate(stories, &path, shrunk.baseline.clone())?)?;
+        write(&path, &finding.text(&path, Some(stories), shrunk.baseline.clone())?)?;
         // Find out whether the failure also occurs on a file system that behaves like ext4.
         let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, budget.time)?;
         let other = shrunk.other.as_ref().map(|other| SavedOtherFailure::save(other, stories)).transpose();
@@ -238,7 +238,8 @@ impl ShrinkCommand {
         if self.output.is_none() && SavedRun::load(&default).is_ok() {
             let mut ids = self.ids_to_keep(subject)?;
             if ids.is_empty() {
-                ids = ids_of(&repeat(subject.recipe.clone(), self.workers.limits())?);
+                let outcome = repeat(subject.recipe.clone(), self.workers.limits())?;
+                ids = SavedRun::new(&subject.recipe, outcome).ids();
             }
             default = free_path(default, &ids);
         }
@@ -267,7 +268,7 @@ impl ShrinkCommand {
         let saved = finding.failures();
         // With the same build and inputs the saved ids are still valid. Otherwise a new run must supply them.
         if !subject.source.has_other_inputs && finding.is_of_this_build() {
-            return Ok(saved.into_iter().map(id_of).collect());
+            return Ok(finding.ids());
         }
         let outcome = rerun()?;
         if !finding.is_repeated_by(&outcome) {
@@ -287,7 +288,7 @@ impl ShrinkCommand {
         stories: &Catalog,
         path: &Path,
     ) -> CommandResult<ShrinkResult> {
-        let ids = self.ids_to_keep(&subject)?;
+        let recipe = Recipe { focus: self.ids_to_keep(&subject)?, ..subject.recipe };
         let _signals = interrupt::catch();
         let progress = Progress::searching();
         let mut smallest = None;
@@ -295,9 +296,7 @@ impl ShrinkCommand {
             let text = smallest.insert(finding.text_with_inputs(stories, path)?);
             if is_stream(path) { Ok(()) } else { write(path, text) }
         };
-        let recipe = subject.recipe;
-        let shrunk =
-            shrink_and_save(recipe, &ids, budget, &mut |size| progress.message(size.progress()), &mut save);
+        let shrunk = shrink(recipe, budget, &mut |size| progress.message(size.progress()), &mut save);
         drop(progress);
         if shrunk.is_err()
             && interrupt::signal().is_some()

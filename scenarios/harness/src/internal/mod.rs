@@ -9,11 +9,11 @@ pub use crate::campaign::{
 };
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
 pub use crate::cli::debug_info::warn_of_missing_lines;
-pub use crate::cli::failure::{SavedFailure, save_failure};
+
 pub use crate::cli::fuzz::FuzzCommand;
 pub use crate::cli::html::{save, write_page};
 pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, output_or, write_output};
-pub use crate::cli::programs::{EarlyEnd, ExecCampaign};
+pub use crate::cli::programs::{EarlyEnd, ExecCampaign, ExecFailure, ShrunkFinding};
 pub use crate::cli::progress::Progress;
 pub use crate::cli::publish::ReportOptions;
 pub use crate::cli::run_text::describe;

@@ -168,16 +168,27 @@ impl<'a> StoryOverview<'a> {
 
 impl<'a> FailureOverview<'a> {
     /// Describes a failure that some of a story's `runs` runs had. `findings` is the folder of the saved runs.
-    pub(super) fn new(report: FailureReport<'a>, runs: u64, findings: Option<&Path>) -> FailureOverview<'a> {
+    pub(super) fn new(
+        mut report: FailureReport<'a>,
+        runs: u64,
+        findings: Option<&Path>,
+    ) -> FailureOverview<'a> {
         let mut facts = vec![format!("id {}, in {}", report.failure.id(), rate(&report, runs))];
         facts[0].extend(report.runs.map(|group| seed_list(&group.seeds, group.count)));
         facts.extend(acceptance(&report));
         facts.extend(report.failure.advice_on_id());
         facts.extend(report.known_rate.map(|rate| threshold(rate, runs)));
-        // A full disk may have kept a finding from being saved.
         let samples = report.runs.into_iter().flat_map(|group| &group.findings);
-        let finding =
-            samples.filter_map(|sample| Some(findings?.join(&sample.file))).find(|path| path.is_file());
+        // A full disk may have kept a finding from being saved.
+        let files = samples.filter_map(|sample| Some((sample.seed, findings?.join(&sample.file))));
+        let files = Vec::from_iter(files.filter(|(_, path)| path.is_file()));
+        // The seed alone replays the first failure of its run, so a later one needs its finding.
+        if !report.outcome.main_failures().contains(&report.failure)
+            && let Some((_, path)) = files.iter().find(|(seed, _)| *seed == report.outcome.seed)
+        {
+            report.replay = shell_word(&path.to_string_lossy());
+        }
+        let finding = files.into_iter().next().map(|(_, path)| path);
         let saved = finding.as_ref().map(|path| shell_word(&path.to_string_lossy()));
         let best = saved.as_ref().unwrap_or(&report.replay);
         // `report.runs` is `None` if only the corpus has the failure.

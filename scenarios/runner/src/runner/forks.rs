@@ -157,15 +157,18 @@ impl WorkerHost {
             return attempt;
         }
         let mut alone = self.in_fork(index, request, mode, false);
-        let has_differed = if has_passed(&attempt) {
-            has_passed(&alone) && attempt.result.digest != alone.result.digest
-        } else {
-            has_failed(&attempt)
-                && !has_failed(&alone)
-                && matches!(alone.need, None | Some(Need::MaybeRuntime))
+        let has_differed = match has_passed(&attempt) {
+            true if has_passed(&alone) => attempt.result.digest != alone.result.digest,
+            true => is_comparable(&alone),
+            false => {
+                has_failed(&attempt)
+                    && !has_failed(&alone)
+                    && matches!(alone.need, None | Some(Need::MaybeRuntime))
+            }
         };
-        if has_differed {
-            self.servers[index].has_diverged = true;
+        self.servers[index].has_diverged |= has_differed;
+        // A failure of the new fork is the one that replays, and it already keeps the campaign from passing.
+        if has_differed && !has_failed(&alone) {
             alone.result.verdict = alone.result.verdict.max(Verdict::Undecided);
             alone.result.failures.insert(0, divergence(&attempt.result));
         }
@@ -177,21 +180,24 @@ fn has_passed(RunAttempt { result, need, .. }: &RunAttempt) -> bool {
     need.is_none() && result.verdict == Verdict::Holds
 }
 
-/// Returns whether a run has a failure that is not known. A limit of the host may strike in any run, and does not count.
-fn has_failed(RunAttempt { result, need, .. }: &RunAttempt) -> bool {
+/// Returns whether an attempt says something about its seed. A limit of the host may strike in any run.
+fn is_comparable(RunAttempt { result, need, .. }: &RunAttempt) -> bool {
+    matches!(need, None | Some(Need::MaybeRuntime)) && !result.is_cut_short()
+}
+
+/// Returns whether a run has a failure that is not known.
+fn has_failed(attempt @ RunAttempt { result, .. }: &RunAttempt) -> bool {
     let is_new = |failure: &Failure| {
         (failure.verdict.is_failure() || failure.is_of_system()) && !result.rules.knows(failure)
     };
-    matches!(need, None | Some(Need::MaybeRuntime))
-        && !result.is_cut_short()
-        && result.failures.iter().any(is_new)
+    is_comparable(attempt) && result.failures.iter().any(is_new)
 }
 
 fn divergence(in_reused_fork: &RunResult) -> Failure {
     let what =
         in_reused_fork.signature().map_or("had other events".into(), |failure| format!("failed ({failure})"));
     let witness = format!(
-        "after other seeds in one process it {what}, but it passes alone, so the test depends on state outside of its run"
+        "after other seeds in one process it {what}, but not alone, so the test depends on state outside of its run"
     );
     Failure::new(Verdict::Undecided, Violation::new("determinism", "a seed gives one run", witness))
 }

@@ -2,19 +2,18 @@
 
 pub(super) mod files;
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::Path;
 
 use serde::Serialize;
 use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
-use stormglass_harness::internal::sweep::{SWEPT_KINDS, SiteTrial, SiteTrials, SweepExtent};
+use stormglass_harness::internal::sweep::{SWEPT_KINDS, SiteTrials, SweepExtent};
 use stormglass_harness::internal::{
     Catalog, CommandResult, EarlyEnd, ExecCampaign, Recipe, RunResult, failure_title, print_json, repeats,
 };
 
 use super::Exec;
-use super::seeds::{REDUCED, SAVED};
+use super::findings::{FailedRun, SAVED, by_failure};
 use super::steps::{Step, Steps, SweepRun};
 use super::story::Command;
 
@@ -24,27 +23,19 @@ struct Report<'a> {
     from: u64,
     verdict: Verdict,
     sites: Option<&'a SweepExtent>,
-    kinds: Vec<&'a Group>,
+    kinds: Vec<FailureJson<'a>>,
 }
 
-/// The trials that have one failure.
+/// A failure and the trials that have it, in the output of `--json`.
 #[derive(Serialize)]
-struct Group {
+struct FailureJson<'a> {
     name: String,
     id: String,
-    /// The number of these trials.
-    trials: u64,
-    finding: Option<PathBuf>,
-    /// The run of the first one, preferably with a plain crash.
-    failure: RunResult,
-    #[serde(skip)]
-    earliest: (usize, SiteTrial),
-    #[serde(skip)]
-    is_known: bool,
+    trials: usize,
+    finding: Option<&'a Path>,
+    /// The run of the first trial, preferably with a plain crash.
+    failure: &'a RunResult,
 }
-
-/// By the key of their failure.
-type Groups = BTreeMap<String, Group>;
 
 impl Command {
     fn in_sweep(&self, run: SweepRun) -> Command {
@@ -59,13 +50,18 @@ impl Exec {
         let mut campaign =
             ExecCampaign::begin(vec![command.title()], seed, self.seeds, self.cpu, &self.reports)?;
         self.say(&format!("sweep of {}, with seed {seed}", command.title()))?;
-        let mut groups = Groups::new();
-        let ran = self.run_sweep(stories, &mut campaign, command, seed, &mut groups);
+        let mut failed = Vec::new();
+        let ran = self.run_sweep(stories, &mut campaign, command, seed, &mut failed);
         let again = self.command_with(command, &format!("--from {seed}"));
         let end = ran.err().map(|error| EarlyEnd { error, resume: again.clone() });
         if self.json {
             let (verdict, sites) = (campaign.verdict(end.as_ref()), campaign.extent.as_ref());
-            print_json(&Report { from: seed, verdict, sites, kinds: groups.values().collect() })?;
+            let kinds = by_failure(&failed).into_iter().map(|trials| {
+                let (FailedRun { outcome, .. }, failure) = trials[0];
+                let (name, finding) = (failure_title(failure, outcome), campaign.finding(0, failure));
+                FailureJson { name, id: failure.id(), trials: trials.len(), finding, failure: outcome }
+            });
+            print_json(&Report { from: seed, verdict, sites, kinds: kinds.collect() })?;
         }
         campaign.publish(end, &|_, _| again.clone())
     }
@@ -129,57 +125,41 @@ impl Exec {
         Ok(Some((command, survey.plan(&SWEPT_KINDS))))
     }
 
+    /// Runs the trials and keeps their failures. `failed` gets the trials that fail, those with a plain crash first.
     fn run_sweep(
         &self,
         stories: &Catalog,
         campaign: &mut ExecCampaign,
         command: &Command,
         seed: u64,
-        groups: &mut Groups,
+        failed: &mut Vec<FailedRun>,
     ) -> CommandResult<()> {
         let Some((command, sites)) = self.survey(campaign, command, seed)? else { return Ok(()) };
         let recipe = command.recipe(seed)?;
-        let (mut sample, mut failed) = (None, Vec::new());
+        let (mut sample, mut ranked) = (None, Vec::new());
         let ran = campaign.sweep(&recipe, &sites, self.workers, &mut |index, trial, outcome, text| {
             if sample.is_none() && outcome.digest.is_some() {
                 sample = Some((trial.overrides(), outcome.clone()));
             }
             if outcome.verdict.is_failure() {
-                failed.push((index, trial.clone(), outcome));
+                ranked
+                    .push(((!trial.is_crash(), index), FailedRun { overrides: trial.overrides(), outcome }));
             }
             text.map_or(Ok(()), |text| self.say(&text))
         });
-        failed.order_by_key(|(index, trial, _)| (!trial.is_crash(), *index));
-        failed.iter().for_each(|(index, trial, outcome)| add(groups, campaign, *index, trial, outcome));
+        ranked.order_by_key(|(rank, _)| *rank);
+        failed.extend(ranked.into_iter().map(|(_, run)| run));
         ran?;
         // The same trial must give the same run from the start as from a snapshot.
         if let Some((overrides, outcome)) = sample {
             campaign.is_nondeterministic = !repeats(self.workers, &Recipe { overrides, ..recipe }, &outcome)?;
         }
-        let mut unexpected = Vec::from_iter(groups.iter_mut().filter(|(_, group)| !group.is_known));
-        unexpected.order_by_key(|(_, group)| group.earliest.0);
-        for (index, (key, group)) in unexpected.into_iter().take(SAVED).enumerate() {
-            let reduces = index < REDUCED && !campaign.is_nondeterministic;
-            group.finding =
-                self.save(stories, &command, &group.failure, group.earliest.1.overrides(), reduces)?;
-            group.finding.iter().for_each(|path| campaign.add_finding(0, key.clone(), path.clone()));
+        // The first trial of a failure becomes its finding.
+        let mut unexpected = Vec::from_iter(by_failure(&*failed).into_iter().map(|trials| trials[0]));
+        unexpected.retain(|(_, failure)| !campaign.knows(failure));
+        for (rank, first) in unexpected.into_iter().take(SAVED).enumerate() {
+            self.keep_failure(stories, (campaign, 0), &command, first, rank)?;
         }
         Ok(())
-    }
-}
-
-/// Counts the failures of a trial. The first trial of a failure becomes its finding.
-fn add(groups: &mut Groups, campaign: &ExecCampaign, index: usize, trial: &SiteTrial, outcome: &RunResult) {
-    for failure in &outcome.failures {
-        let group = groups.entry(failure.key()).or_insert_with(|| Group {
-            name: failure_title(failure, outcome),
-            id: failure.id(),
-            trials: 0,
-            finding: None,
-            failure: outcome.clone(),
-            earliest: (index, trial.clone()),
-            is_known: campaign.knows(failure),
-        });
-        group.trials += 1;
     }
 }

@@ -78,8 +78,7 @@ impl Finding {
     pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
         let text = crate::support::pretty(self)?;
         let saved: SavedRun = serde_json::from_str(&text)?;
-        let ids = saved.expected.as_ref().map(campaign::ids_of).unwrap_or_default();
-        let path = campaign::free_path(folder.join(self.file_name()), &ids);
+        let path = campaign::free_path(folder.join(self.file_name()), &saved.ids());
         write_atomically(&path, text.as_bytes())?;
         Ok(path)
     }

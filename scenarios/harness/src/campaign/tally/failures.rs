@@ -49,7 +49,7 @@ pub(crate) struct SavedSample {
     others: usize,
     faults: u64,
     events: u64,
-    seed: u64,
+    pub(crate) seed: u64,
     /// The name of the file in the folder of findings.
     pub(crate) file: String,
 }
@@ -115,16 +115,11 @@ impl FailureGroup {
 
 impl StoryTally {
     /// Adds a run to the statistics of each distinct failure that occurred in it.
-    pub(super) fn count_failures(
-        &mut self,
-        outcome: &RunResult,
-        file: Option<&std::ffi::OsStr>,
-    ) -> TallyUpdate {
+    pub(super) fn count_failures(&mut self, outcome: &RunResult) -> TallyUpdate {
         let mut update = TallyUpdate::default();
         let Some(others) = outcome.failures.len().checked_sub(1) else { return update };
         let RunResult { seed, schedule, events, .. } = *outcome;
-        let file =
-            file.map_or_else(|| Recipe::of(outcome).name() + ".json", |name| name.display().to_string());
+        let file = Recipe::of(outcome).name() + ".json";
         let sample = SavedSample { others, faults: outcome.tested.faults.values().sum(), events, seed, file };
         let this_run = FailureGroup {
             count: 1,
@@ -151,6 +146,12 @@ impl StoryTally {
         }
         self.uncounted_failures += u64::from(is_uncounted);
         update
+    }
+
+    /// Returns the file name of the finding that this seed has for a failure, if it is to have one.
+    pub(in crate::campaign) fn file_of(&mut self, failure: &Failure, seed: u64) -> Option<&mut String> {
+        let samples = &mut self.failures.get_mut(&failure.key())?.findings;
+        samples.iter_mut().find(|sample| sample.seed == seed).map(|sample| &mut sample.file)
     }
 
     /// Adds the failures of another shard. One stays known only if every shard in which it occurred has listed it.

@@ -164,11 +164,6 @@ impl StoryTally {
 
     /// Adds a run: its statistics, its verdict and its failures.
     pub(crate) fn count(&mut self, outcome: &RunResult) -> TallyUpdate {
-        self.count_saved(outcome, None)
-    }
-
-    /// Does the same for a run whose finding may have another `file` than the usual one.
-    pub(crate) fn count_saved(&mut self, outcome: &RunResult, file: Option<&std::ffi::OsStr>) -> TallyUpdate {
         self.runs += 1;
         self.events += outcome.events;
         self.costs.add(&outcome.costs);
@@ -200,7 +195,7 @@ impl StoryTally {
             // A run without a digest lost its process, and so did not reach its checks.
             self.failed_with_all_checks += u64::from(outcome.gaps.is_empty() && outcome.digest.is_some());
         }
-        self.count_failures(outcome, file)
+        self.count_failures(outcome)
     }
 
     /// Records which evidence a failed run lacks. That matters if its failures are accepted as known.

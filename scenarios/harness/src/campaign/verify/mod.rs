@@ -405,7 +405,7 @@ impl VerificationRuns {
             let mut ids = failure.ids().chain(failure.former_ids());
             outcome.rules.knows(failure) || ids.any(|id| baseline.others.contains(&id))
         };
-        let has_new = outcome.failures.iter().any(|failure| failure.verdict.is_failure() && !is_old(failure));
+        let new = outcome.failures.iter().find(|failure| failure.verdict.is_failure() && !is_old(failure));
         let had_faults = finding.expected.as_ref().is_some_and(|run| !run.tested.faults.is_empty());
         let has_all_evidence = outcome.gaps.is_empty();
         let has_passed = match outcome.verdict {
@@ -418,11 +418,13 @@ impl VerificationRuns {
             _ => false,
         };
         // Compare a new failure more loosely: a program that failed silently may print an error since the edit.
-        let tolerance = if has_new { Tolerance::EditedProgram } else { Tolerance::OtherBuild };
-        if finding.recurs_in(&outcome, tolerance) {
-            self.same_failure = Some(Box::new(SavedRun::new(recipe, outcome)));
-        } else if has_new {
-            self.new_failure.get_or_insert_with(|| Box::new(SavedRun::new(recipe, outcome)));
+        let tolerance = if new.is_some() { Tolerance::EditedProgram } else { Tolerance::OtherBuild };
+        let same = finding.failures().into_iter().find_map(|old| outcome.recurrences(old, tolerance).next());
+        let finding_of = |failure| Box::new(SavedRun::new(recipe, outcome.clone()).led_by(failure));
+        if let Some(same) = same {
+            self.same_failure = Some(finding_of(same));
+        } else if let Some(new) = new {
+            self.new_failure.get_or_insert_with(|| finding_of(new));
         } else if has_passed {
             self.passed += 1;
             self.coverage.add(finding, &outcome, is_plain);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 
 use super::{MAX_MEASURED, measure, measure_if_rare, stored_rate};
-use crate::campaign::{Campaign, Pool, SavedRun, TimeBudget, build, write_atomically};
+use crate::campaign::{Campaign, Pool, SavedRun, TimeBudget, build};
 use crate::support::{CommandError, Stopwatch};
 
 /// Measuring all findings may take a tenth of the campaign's real time, but at least this long.
@@ -23,7 +23,7 @@ pub(crate) fn measure_rare_finding(
     let rate = stored_rate(&finding, path);
     if rate.is_vague() {
         let rate = measure_if_rare(&finding, rate, pool, time)?;
-        write_atomically(path, &finding.text_with_rate(rate)?)?;
+        finding.write(path, None, rate)?;
     }
     Ok(())
 }
@@ -50,7 +50,7 @@ impl Campaign {
             // Skip findings saved by another build, which a resumed campaign may contain.
             if finding.stormglass == build() {
                 let baseline = measure(&finding, pool, MAX_MEASURED, TimeBudget::Real(left))?;
-                write_atomically(&path, &finding.text_with_rate(baseline)?)?;
+                finding.write(&path, None, baseline)?;
             }
         }
         Ok(())

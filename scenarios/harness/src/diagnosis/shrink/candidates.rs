@@ -138,17 +138,18 @@ impl RecordedRun {
 impl<'a> WorkerCandidates<'a> {
     /// Runs the original recipe. Returns an error if it does not fail.
     pub(super) fn new(
-        recipe: Recipe,
-        ids: &[String],
+        mut recipe: Recipe,
         limits: &ShrinkBudget,
         save: SaveSmaller<'a>,
     ) -> Result<Self, CommandError> {
         let ShrinkBudget { workers, budget, time, is_costly, keeps_many_delays } = *limits;
+        // The goal needs the failures of each candidate in their natural order.
+        let ids = std::mem::take(&mut recipe.focus);
         let mut pool = workers.pool();
         let clock = BudgetClock::start(&pool);
         let latest = RecordedRun::make(&mut pool, recipe.clone().request())?;
         let outcome = latest.outcome.clone();
-        let goal = ShrinkGoal::among(&outcome, ids)?;
+        let goal = ShrinkGoal::among(&outcome, &ids)?;
         let max_events = event_limit(&outcome);
 
         Ok(WorkerCandidates {

@@ -19,10 +19,15 @@ impl ShrinkGoal {
         Self::among(outcome, &[])
     }
 
-    /// Like `of`, but takes the run's failures whose id is in `ids`, if there are any.
+    /// Like `of`, but takes the run's failures whose id is in `ids`, unless that is empty.
     pub(super) fn among(outcome: &RunResult, ids: &[String]) -> Result<Self, CommandError> {
         let is_chosen = |failure: &&Failure| ids.contains(&failure.id());
         let chosen: Vec<_> = outcome.failures.iter().filter(is_chosen).collect();
+        if chosen.is_empty() && !ids.is_empty() && !outcome.failures.is_empty() {
+            let text =
+                format!("{}: the run fails, but lacks the failure {}", run_name(outcome), ids.join(", "));
+            return Err(CommandError::usage(text));
+        }
         let failures = if chosen.is_empty() { outcome.main_failures() } else { chosen };
         // A stall of the system under test can be shrunk too, even if its verdict is no failure.
         let can_shrink = |failure: &&Failure| failure.verdict.is_failure() || failure.is_of_system();

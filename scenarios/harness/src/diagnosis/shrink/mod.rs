@@ -99,33 +99,23 @@ impl ShrinkResult {
     }
 }
 
-/// Reduces the failing run `recipe`, and reports each new size. `ids` may choose which of its failures to keep.
-///
-/// # Errors
-/// If the run does not fail, does not repeat its failure, or a worker cannot be started.
-pub(crate) fn shrink(
-    recipe: Recipe,
-    ids: &[String],
-    limits: &ShrinkBudget,
-    progress: &mut dyn FnMut(&RunSize),
-) -> Result<ShrinkResult, CommandError> {
-    shrink_and_save(recipe, ids, limits, progress, &mut |_| Ok(()))
-}
-
 /// Receives each smaller run that has the failure, as soon as it is found.
 type SaveSmaller<'a> = &'a mut dyn FnMut(SavedRun) -> Result<(), CommandError>;
 
-/// Does the same as [`shrink`], and passes each improvement to `save`.
-pub(crate) fn shrink_and_save(
+/// Reduces the failing run `recipe`, reports each new size, and passes each improvement to `save`. The failures to keep
+/// are those of the recipe's focus, or else the run's first.
+///
+/// # Errors
+/// If the run does not have or repeat these failures, or a worker cannot be started.
+pub(crate) fn shrink(
     recipe: Recipe,
-    ids: &[String],
     limits: &ShrinkBudget,
     progress: &mut dyn FnMut(&RunSize),
     save: SaveSmaller<'_>,
 ) -> Result<ShrinkResult, CommandError> {
     // Reserve a sixth of the time for measuring the reproduction rate of the result.
     let for_search = ShrinkBudget { time: limits.time.map(|time| time / 6 * 5), ..*limits };
-    let mut candidates = WorkerCandidates::new(recipe, ids, &for_search, save)?;
+    let mut candidates = WorkerCandidates::new(recipe, &for_search, save)?;
     let cost = if limits.is_costly {
         CandidateCost::High
     } else if candidates.is_costly {

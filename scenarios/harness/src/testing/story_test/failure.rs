@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use super::progress::TestProgress;
 use super::{Settings, StoryTest};
-use crate::campaign::{
-    Recipe, Reproduction, SavedRun, TimeBudget, Workers, cores, measure_rare_finding, write_atomically,
-};
+use crate::campaign::{KeptFinding, Recipe, SavedRun, TimeBudget, Workers, cores, measure_rare_finding};
 use crate::cli::failure::FailureJob;
 use crate::diagnosis::shrink::{Minimality, ShrinkBudget};
 use crate::outcome::{RunResult, ViolationKind};
@@ -18,18 +16,11 @@ use crate::support::{CommandError, LIKELY_CAUSE, link, print_note, printable, sh
 /// The maximum number of runs for shrinking a failure, as in the command `shrink`.
 const MAX_SHRINK_RUNS: u64 = 5000;
 
-/// A finding in the test's corpus, the folder of saved failures that run before its seeds.
-#[derive(Clone)]
-pub(super) struct CorpusFinding {
-    pub(super) path: PathBuf,
-    pub(super) finding: SavedRun,
-}
-
 pub(super) struct FailedRun {
     pub(super) recipe: Recipe,
     pub(super) outcome: RunResult,
     /// The run's finding in the corpus, if it has one.
-    pub(super) kept: Option<CorpusFinding>,
+    pub(super) kept: Option<KeptFinding>,
 }
 
 impl FailedRun {
@@ -49,18 +40,18 @@ impl FailedRun {
             lines.push(format!("replay:  {by_seed}"));
             return Ok(self.message(seed, &lines));
         }
-        let kept_line = self.kept.is_none().then(|| self.keep(settings));
+        let kept_line = self.kept.is_none().then(|| self.announce_and_keep(settings));
         lines.extend(self.explain(settings, kept_line.is_some())?);
         // Prefer to replay the file, since the seed alone would give the original run and shrink it again.
-        lines.push(format!("replay:  {}", self.replay_of_file(settings).unwrap_or(by_seed)));
+        lines.push(format!("replay:  {}", self.file().map_or(by_seed, |file| replay(&file, settings))));
         lines.extend(kept_line);
         lines.extend(self.id_line(settings));
         Ok(self.message(seed, &lines))
     }
 
-    fn replay_of_file(&self, settings: &Settings) -> Option<String> {
-        let kept = self.kept.as_ref().filter(|kept| kept.path.is_file())?;
-        Some(replay(&shell_word(&kept.path.to_string_lossy()), settings))
+    /// Returns the path of the finding, for a command line.
+    fn file(&self) -> Option<String> {
+        self.kept.as_ref().map(|kept| shell_word(&kept.path.to_string_lossy()))
     }
 
     /// Returns the line with the ids by which the setting `known` can accept the failures.
@@ -96,34 +87,27 @@ impl FailedRun {
     }
 
     /// Saves the run in the corpus, and returns the line that names the file.
-    fn keep(&mut self, settings: &Settings) -> String {
-        let finding = SavedRun::new(&self.recipe, self.outcome.clone());
-        let path = finding.path_in(&settings.corpus);
-        let saved =
-            finding.text_with_rate(Reproduction::default()).and_then(|text| write_atomically(&path, &text));
+    fn announce_and_keep(&mut self, settings: &Settings) -> String {
+        let saved = SavedRun::new(&self.recipe, self.outcome.clone()).keep_in(&settings.corpus, None);
         if self.outcome.verdict.is_failure() {
             // Report the failure at once, in case the test runner kills the test and its captured output is lost.
-            let place = if saved.is_ok() { format!(", see {}", path.display()) } else { String::new() };
-            let Recipe { story, seed, .. } = &self.recipe;
-            let failure = self.message(*seed, &[]);
-            print_note(format!(
-                "{story} fails with seed {seed}{place}; shrinking it\n  {}",
-                failure.trim_end()
-            ));
+            let place =
+                saved.as_ref().map(|kept| format!(", see {}", kept.path.display())).unwrap_or_default();
+            let (Recipe { story, seed, .. }, text) = (&self.recipe, self.message(self.recipe.seed, &[]));
+            print_note(format!("{story} fails with seed {seed}{place}; shrinking it\n  {}", text.trim_end()));
         }
-        let line = match saved {
-            Ok(()) => format!("kept:    {}, which runs first from now on", path.display()),
-            Err(error) => format!("not kept in {}: {error}", path.display()),
-        };
-        self.kept = Some(CorpusFinding { path, finding });
-        line
+        match saved {
+            Ok(kept) => {
+                format!("kept:    {}, which runs first from now on", self.kept.insert(kept).path.display())
+            }
+            Err(error) => format!("not kept in {}: {error}", settings.corpus.display()),
+        }
     }
 
     /// Shrinks the run if it `is_new`, and writes its HTML report. Returns lines for the test's failure message.
     fn explain(&mut self, settings: &Settings, is_new: bool) -> Result<Vec<String>, CommandError> {
-        let file = self.kept.as_ref().map(|kept| kept.path.clone()).filter(|path| path.is_file());
-        let reference =
-            file.as_ref().map_or_else(|| self.outcome.reference(), |it| shell_word(&it.to_string_lossy()));
+        let file = self.kept.as_ref().map(|kept| kept.path.clone());
+        let reference = self.file().unwrap_or_else(|| self.outcome.reference());
         let time = if is_new && self.outcome.verdict.is_failure() {
             settings.shrink
         } else {
@@ -143,7 +127,7 @@ impl FailedRun {
         let job = FailureJob {
             stories,
             recipe,
-            focus: None,
+
             budget,
             finding: file,
             reference: reference.clone(),

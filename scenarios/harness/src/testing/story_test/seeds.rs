@@ -7,16 +7,12 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 use anstream::adapter::strip_str;
-use stormglass_checker::Sort;
 
-use super::failure::{CorpusFinding, FailedRun};
+use super::failure::FailedRun;
 use super::progress::TestProgress;
 use super::{Settings, profile, registry, story_name};
-use crate::campaign::{
-    Campaign, CampaignEvent, CampaignPlan, FixRecord, KnownFailures, Pool, SavedRun, continue_past_known,
-    cores, stored_rate, verify_kept,
-};
-use crate::outcome::RunResult;
+use crate::campaign::{Campaign, CampaignEvent, CampaignPlan, Corpus, KnownFailures, Pool, SavedRun, cores};
+
 use crate::report;
 use crate::run::Catalog;
 use crate::story::Story;
@@ -45,19 +41,12 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     let known = KnownFailures::default().with_those_of(story);
     let (mut corpus, orphans) =
         if is_replay() { Default::default() } else { read_corpus(&settings.corpus, story)? };
-    for kept in &mut corpus {
-        continue_past_known(&mut kept.finding, &known);
-    }
-    // A finding that no longer fails although this same build saved it, with the likely cause.
-    let mut unexplained = None;
-    let replays = pool.run_all(corpus.iter().map(|kept| kept.finding.replay()).collect())?;
-    replays.iter().for_each(|outcome| withdraw_fixes(&corpus, outcome));
-    for (kept @ CorpusFinding { path, finding }, outcome) in corpus.iter().zip(replays) {
-        if fails_test(&outcome) {
-            let failure = FailedRun { recipe: finding.replay(), outcome, kept: Some(kept.clone()) };
-            return Ok(TestResult::Fails(Box::new(failure)));
-        }
-        unexplained = unexplained.or_else(|| Some((path, finding.why_unexplained(path, &outcome)?)));
+    if let Some((kept, outcome)) = corpus.replay(&mut pool, &known)?.into_iter().next() {
+        return Ok(TestResult::Fails(Box::new(FailedRun {
+            recipe: kept.finding.replay(),
+            outcome,
+            kept: Some(kept),
+        })));
     }
 
     let mut campaign = Campaign::in_memory(plan(settings, &corpus), story, None);
@@ -85,7 +74,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     })?;
     let tally = campaign.tally().clone();
     if let Some((_, failure)) = first {
-        withdraw_fixes(&corpus, &failure.outcome);
+        corpus.withdraw_fixes(&failure.outcome);
         // Show warnings on failure too: one may report a caught panic that caused the failure.
         if crate::run::unsupported::reason(&failure.outcome).is_none() {
             print_summary(&conclude(tally, &known), story, began.elapsed());
@@ -93,90 +82,70 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
         return Ok(TestResult::Fails(Box::new(failure)));
     }
 
-    for kept in corpus.iter().filter(|kept| kept.finding.is_of_system_failure()) {
-        match try_similar_runs(kept, &mut pool, &progress)? {
-            TestResult::Holds => {}
-            other => return Ok(other),
-        }
+    if let Some(result) = verify_fixes(&mut corpus, &mut pool, &progress)? {
+        return Ok(result);
     }
     if !orphans.is_empty() {
         return Ok(TestResult::Undecided(orphans.join("\n")));
     }
-    if let Some((path, why)) = unexplained {
+    if let Some((path, why)) = corpus.unverified.first_key_value() {
         let advice = "restore what differs, or delete the file if the difference is the fix";
-        return Ok(TestResult::Undecided(format!("{}: {why}\n  {advice}", path.display())));
+        return Ok(TestResult::Undecided(format!("{path}: {why}\n  {advice}")));
     }
     let result = conclude(tally, &known);
     print_summary(&result, story, began.elapsed());
     Ok(why_undecided(&result).map_or(TestResult::Holds, TestResult::Undecided))
 }
 
-/// Makes the next fix of a failure that is back need a whole verification again.
-fn withdraw_fixes(corpus: &[CorpusFinding], outcome: &RunResult) {
-    for CorpusFinding { path, finding } in corpus {
-        FixRecord::withdraw_if_back(finding, path, outcome);
-    }
-}
-
-/// Checks that a finding is fixed. Its replay is not enough, since it gives another run after a code change.
-fn try_similar_runs(
-    kept: &CorpusFinding,
+/// Returns the result of the first finding whose similar runs do not show it to be fixed.
+fn verify_fixes(
+    corpus: &mut Corpus,
     pool: &mut Pool,
     progress: &TestProgress<'_>,
-) -> Result<TestResult, CommandError> {
-    let CorpusFinding { path, finding } = kept;
-    let mut record = FixRecord::read(finding, path, &Catalog::default());
-    let earlier_rate = |_: &Pool| Ok(stored_rate(finding, path));
-    let status = verify_kept(finding, &mut record, earlier_rate, pool, &|text| progress.note(text))?;
-    let line = status.in_corpus(path, report::command);
-    if status.is_fixed() {
+) -> Result<Option<TestResult>, CommandError> {
+    while let Some((kept, status)) =
+        corpus.verify_next(&Catalog::default(), pool, &|text| progress.note(text))?
+    {
+        let line = status.in_corpus(&kept.path, report::command);
+        if let Some(failed @ SavedRun { expected: Some(outcome), .. }) = status.finding() {
+            print_note(line);
+            let failure = FailedRun { recipe: failed.replay(), outcome: outcome.clone(), kept: None };
+            return Ok(Some(TestResult::Fails(Box::new(failure))));
+        }
+        if !status.is_fixed() {
+            return Ok(Some(TestResult::Undecided(line)));
+        }
         println!("{line}");
-        return Ok(TestResult::Holds);
     }
-    let Some(failed @ SavedRun { expected: Some(outcome), .. }) = status.finding() else {
-        return Ok(TestResult::Undecided(line));
-    };
-    print_note(line);
-    Ok(TestResult::Fails(Box::new(FailedRun {
-        recipe: failed.replay(),
-        outcome: outcome.clone(),
-        kept: None,
-    })))
+    Ok(None)
 }
 
 /// Returns the seeds of a test. After a code change, the original seed of a finding may still fail although its shrunk
 /// run passes, so these come first.
-fn plan(settings: &Settings, corpus: &[CorpusFinding]) -> CampaignPlan {
+fn plan(settings: &Settings, corpus: &Corpus) -> CampaignPlan {
     let count = settings.max_seeds();
     let seeds = settings.from.map_or_else(|| Seeds::fresh(count), |from| Seeds::counted(from, count));
     let Seeds { from, count } = seeds.or_from_environment();
     let time_ms = settings.time.map(|time| time.as_millis().try_into().unwrap_or(u64::MAX));
-    let first_seeds = corpus.iter().map(|kept| kept.finding.recipe.seed).collect();
+    let first_seeds = corpus.findings.iter().map(|kept| kept.finding.recipe.seed).collect();
     CampaignPlan { from, seeds: Some(count), first_seeds, time_ms, ..CampaignPlan::default() }
 }
 
 /// Reads the findings of a story from a folder that all tests share. Also returns a message for each finding of
 /// this program that no test replays. Warns of damaged files.
-fn read_corpus(folder: &Path, story: &Story) -> Result<(Vec<CorpusFinding>, Vec<String>), CommandError> {
-    let unreadable = |error| CommandError::Usage(format!("{}: {error}", folder.display()));
-    let entries = match std::fs::read_dir(folder) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Default::default()),
-        entries => entries.map_err(unreadable)?,
+fn read_corpus(folder: &Path, story: &Story) -> Result<(Corpus, Vec<String>), CommandError> {
+    let paths = match Corpus::files(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        paths => paths.map_err(|error| CommandError::Usage(format!("{}: {error}", folder.display())))?,
     };
-    let mut corpus = Vec::new();
-    let (mut notes, mut orphans) = (Vec::new(), Vec::new());
-    for entry in entries {
-        let path = entry.map_err(unreadable)?.path();
+    let (mut corpus, mut notes, mut orphans) = (Corpus::default(), Vec::new(), Vec::new());
+    for path in paths {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        if !name.ends_with(".json") {
-            continue;
-        }
         let has_own_name = is_named_after(&name, story.name());
         match SavedRun::load(&path) {
             // If only the name matches, the test was renamed, and its files with it.
-            Ok(mut finding) if finding.recipe.story == story.name() || has_own_name => {
-                finding.recipe.story = story.name().into();
-                corpus.push(CorpusFinding { path, finding });
+            Ok(finding) if finding.recipe.story == story.name() || has_own_name => {
+                corpus.add(path, finding, story)
             }
             Ok(finding) if is_orphan(&name, &finding, story) => orphans.push(format!(
                 "{}: not run: there is no test `{}`; if it was renamed, change `story` in this file",
@@ -189,11 +158,9 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<(Vec<CorpusFinding>, Vec<
         }
     }
     if !notes.is_empty() && !HAS_REPORTED_FILES.swap(true, Relaxed) {
-        notes.sort();
         notes.iter().for_each(|note| print_note(printable(note)));
     }
-    corpus.order_by_key(|kept| kept.path.clone());
-    orphans.sort();
+
     Ok((corpus, orphans))
 }
 

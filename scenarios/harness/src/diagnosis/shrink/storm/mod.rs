@@ -19,7 +19,7 @@ use super::{OtherFailure, RunSize};
 use crate::campaign::{Recipe, SavedRun, seed_of};
 use crate::faults::AppliedFault;
 use crate::outcome::{Failure, FailureSignature, RunOrigin, Verdict, ViolationKind};
-use crate::support::{CommandError, Kind, SmallRng};
+use crate::support::{CommandError, CommandResult, Kind, SmallRng};
 
 /// The number of seeds that test whether the failure occurs without any fault.
 const FAULT_FREE_SEEDS: usize = 3;
@@ -102,13 +102,8 @@ impl Shrinker<'_> {
         }
         let Some(current) = self.current_storm() else { return Ok(()) };
         let recipes: Vec<_> = (0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)).collect();
-        let goal = self.candidates.goal();
-        let mut found = None;
-        self.candidates.first_accepted(&recipes, WHOLE_BUDGET, &mut |record| {
-            found = FailingStorm::new(record)
-                .filter(|run| run.has(&goal) && run.size.faults() <= current.size.faults());
-            found.is_some()
-        })?;
+        let found = self
+            .first_with_failure(&recipes, WHOLE_BUDGET, |run| run.size.faults() <= current.size.faults())?;
         found.map_or(Ok(()), |run| self.switch_to(&run.record))
     }
 
@@ -117,12 +112,7 @@ impl Shrinker<'_> {
         let Some(current) = self.current_storm() else { return Ok(()) };
         let changed = |recipe: Recipe| Recipe { overrides: change(recipe.overrides), ..recipe };
         let recipes: Vec<_> = (0..SIMILAR_SEEDS).map(|seed| changed(current.with_seed(seed))).collect();
-        let (goal, mut found) = (self.candidates.goal(), None);
-        self.candidates.first_accepted(&recipes, SIMILAR_SHARE, &mut |record| {
-            found = FailingStorm::new(record).filter(|run| run.has(&goal));
-            found.is_some()
-        })?;
-        let Some(run) = found else { return Ok(()) };
+        let Some(run) = self.first_with_failure(&recipes, SIMILAR_SHARE, |_| true)? else { return Ok(()) };
         self.max_faults = self.max_faults.max(run.size.faults());
         self.max_operations = self.max_operations.max(run.size.operations);
         self.switch_to(&run.record)
@@ -140,13 +130,8 @@ impl Shrinker<'_> {
             let Some(current) = self.current_storm() else { return Ok(()) };
             let recipes: Vec<_> =
                 (0..CRASH_VARIANTS).map(|variant| current.with_crashes_for(kind, variant)).collect();
-            let (goal, mut found) = (self.candidates.goal(), None);
-            self.candidates.first_accepted(&recipes, WHOLE_BUDGET, &mut |record| {
-                found = FailingStorm::new(record)
-                    .filter(|run| run.has(&goal) && !run.record.outcome.has_drawn(kind));
-                found.is_some()
-            })?;
-            if let Some(run) = found {
+            let lacks_kind = |run: &FailingStorm| !run.record.outcome.has_drawn(kind);
+            if let Some(run) = self.first_with_failure(&recipes, WHOLE_BUDGET, lacks_kind)? {
                 self.switch_to(&run.record)?;
                 self.max_faults = self.max_faults.max(run.size.faults());
             }
@@ -161,12 +146,23 @@ impl Shrinker<'_> {
         // Only cluster tests watch, and only they count their operations by kind.
         let is_cluster = !self.outcome.tested.exercised.operations.is_empty();
         let Some(current) = self.current_storm().filter(|_| is_cluster) else { return Ok(()) };
+        let found = self.first_with_failure(&[current.without_watch()], WHOLE_BUDGET, |_| true)?;
+        found.map_or(Ok(()), |run| self.switch_to(&run.record))
+    }
+
+    /// Runs the recipes in order, until one has the failure and `fits`, or the budget is used up to `deadline`.
+    fn first_with_failure(
+        &mut self,
+        recipes: &[Recipe],
+        deadline: f64,
+        fits: impl Fn(&FailingStorm) -> bool,
+    ) -> CommandResult<Option<FailingStorm>> {
         let (goal, mut found) = (self.candidates.goal(), None);
-        self.candidates.first_accepted(&[current.without_watch()], WHOLE_BUDGET, &mut |record| {
-            found = FailingStorm::new(record).filter(|run| run.has(&goal));
+        self.candidates.first_accepted(recipes, deadline, &mut |record| {
+            found = FailingStorm::new(record).filter(|run| run.has(&goal) && fits(run));
             found.is_some()
         })?;
-        found.map_or(Ok(()), |run| self.switch_to(&run.record))
+        Ok(found)
     }
 
     /// Replaces the planners with their recorded steps (scripts), so that removing one fault changes no other.
