@@ -66,22 +66,24 @@ impl Replicas {
     }
 
     fn join(&mut self, nodes: &[Member], members: &[usize]) {
-        members.iter().for_each(|at| self.groups[*at] = names(nodes, members));
+        let name = names(nodes, members);
+        members.iter().for_each(|at| self.groups[*at].clone_from(&name));
     }
 
     /// If the story states that it `tolerates_minority`, and no table can, the names of the nodes do not matter.
     fn guess(&mut self, nodes: &[Member], tolerates_minority: bool) {
         let ignores_names =
             tolerates_minority && (0..nodes.len()).all(|at| self.group_of(at).count() < QUORUM_GROUP);
+        let mut ungrouped =
+            Vec::from_iter((0..nodes.len()).filter(|at| ignores_names || self.group_of(*at).count() == 1));
         for node in nodes {
-            let mut alike = Vec::from_iter(
-                (0..nodes.len()).filter(|at| ignores_names || self.group_of(*at).count() == 1),
-            );
+            let mut alike = ungrouped.clone();
             alike.retain(|at| !nodes[*at].is_job && have_one_program(node, &nodes[*at]));
             let mut members = alike.clone();
             members.retain(|at| ignores_names || stem(node) == stem(&nodes[*at]));
             if members.len() >= QUORUM_GROUP {
                 self.join(nodes, &members);
+                ungrouped.retain(|at| ignores_names || !members.contains(at));
                 let names = names(nodes, &members);
                 self.guessed.extend((!tolerates_minority).then(|| names.clone()));
                 self.guesses.push(Guess::Replicas(names));

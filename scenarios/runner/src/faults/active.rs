@@ -2,6 +2,7 @@
 //! that ending one fault neither ends nor prolongs another.
 
 use std::cell::{Cell, RefCell};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::path::{Path, PathBuf};
@@ -18,6 +19,12 @@ use super::stragglers::Stragglers;
 use super::topology::Topology;
 use crate::support::RandomStream;
 use crate::weather::{FaultRates, Kind, NetworkCut, Setting, disk_fault};
+
+#[cfg(test)]
+thread_local! {
+    /// How often two effects were compared.
+    pub(super) static COMPARISONS: Cell<u64> = const { Cell::new(0) };
+}
 
 /// A lasting effect of a fault. A link leads from the first node to the second.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,18 +52,34 @@ pub(super) enum Effect {
     Lossy([NodeId; 2], Setting),
 }
 
+/// The node or the link that an effect changes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum EffectPlace {
+    Node(NodeId),
+    Link([NodeId; 2]),
+}
+
 impl Effect {
-    /// Returns whether both change the same setting.
+    fn place(self) -> EffectPlace {
+        use Effect::*;
+        match self {
+            Outage(node, _) | Unready(node) | Down(node) | Paused(node) | Holding(node) => {
+                EffectPlace::Node(node)
+            }
+            Clock(node, _) | Stalled(node, _) | Full(node, _) | SlowDisk(node, _) => EffectPlace::Node(node),
+            Cut(link) | Held(link) | SlowLink(link, _) | Lossy(link, _) => EffectPlace::Link(link),
+        }
+    }
+
+    /// Returns whether two effects on one place change the same setting.
     fn competes_with(self, other: Effect) -> bool {
         use Effect::*;
+        #[cfg(test)]
+        COMPARISONS.set(COMPARISONS.get() + 1);
         match [self, other] {
-            [Stalled(one, _), Stalled(other, _)]
-            | [Full(one, _), Full(other, _)]
-            | [SlowDisk(one, _), SlowDisk(other, _)] => one == other,
-            [SlowLink(one, _), SlowLink(other, _)] => one == other,
-            [Clock(one, x), Clock(other, y)] => one == other && discriminant(&x) == discriminant(&y),
-            [Lossy(one, x), Lossy(other, y)] => one == other && discriminant(&x) == discriminant(&y),
-            _ => self == other,
+            [Clock(_, x), Clock(_, y)] => discriminant(&x) == discriminant(&y),
+            [Lossy(_, x), Lossy(_, y)] => discriminant(&x) == discriminant(&y),
+            _ => discriminant(&self) == discriminant(&other),
         }
     }
 
@@ -73,8 +96,9 @@ impl Effect {
 /// link, gets the value of the strongest effect that remains, or else its original value.
 #[derive(Default)]
 pub(crate) struct ActiveEffects {
-    /// The effects of each fault, in the order in which the faults began.
-    faults: RefCell<BTreeMap<u64, Vec<Effect>>>,
+    /// The effects on each place with the numbers of their faults, oldest first. One partition of a large cluster has
+    /// tens of thousands, so a change must look only at those of its own place.
+    effects: RefCell<BTreeMap<EffectPlace, Vec<(u64, Effect)>>>,
     next_fault: Cell<u64>,
     /// The settings that effects have replaced.
     sync_latencies: RefCell<BTreeMap<NodeId, Latency>>,
@@ -86,22 +110,36 @@ pub(super) struct AppliedEffects {
     world: World,
     active: Rc<ActiveEffects>,
     fault: u64,
+    effects: Vec<Effect>,
 }
 
 impl AppliedEffects {
     /// Undoes the effects when `work` completes.
-    pub(super) async fn during(self, work: impl Future) {
+    pub(super) async fn during(mut self, work: impl Future) {
         work.await;
-        let effects = self.active.faults.borrow_mut().remove(&self.fault);
-        for effect in effects.unwrap_or_default() {
+        for effect in self.withdraw() {
             self.active.update(self.world, effect);
         }
+    }
+
+    /// Takes the effects out of the active ones, without changing the world.
+    fn withdraw(&mut self) -> Vec<Effect> {
+        let mut all = self.active.effects.borrow_mut();
+        for effect in &self.effects {
+            if let Entry::Occupied(mut of_place) = all.entry(effect.place()) {
+                of_place.get_mut().retain(|(fault, _)| *fault != self.fault);
+                if of_place.get().is_empty() {
+                    of_place.remove();
+                }
+            }
+        }
+        std::mem::take(&mut self.effects)
     }
 }
 
 impl Drop for AppliedEffects {
     fn drop(&mut self) {
-        self.active.faults.borrow_mut().remove(&self.fault);
+        self.withdraw();
     }
 }
 
@@ -109,11 +147,11 @@ impl ActiveEffects {
     /// Applies the effects of a new fault. `AppliedEffects::during` undoes them.
     pub(super) fn impose(self: &Rc<Self>, world: World, effects: Vec<Effect>) -> AppliedEffects {
         let fault = self.next_fault.replace(self.next_fault.get() + 1);
-        self.faults.borrow_mut().insert(fault, effects.clone());
-        for effect in effects {
+        for &effect in &effects {
+            self.effects.borrow_mut().entry(effect.place()).or_default().push((fault, effect));
             self.update(world, effect);
         }
-        AppliedEffects { world, active: self.clone(), fault }
+        AppliedEffects { world, active: self.clone(), fault, effects }
     }
 
     pub(super) fn cut(self: &Rc<Self>, world: World, cuts: &[NetworkCut]) -> AppliedEffects {
@@ -131,19 +169,22 @@ impl ActiveEffects {
 
     /// Returns the servers that count towards `max_down`.
     pub(super) fn down(&self) -> BTreeSet<NodeId> {
-        let node = |effect: &Effect| match *effect {
+        let effects = self.effects.borrow();
+        // The nodes come before the links.
+        let of_nodes = effects.iter().take_while(|(place, _)| matches!(place, EffectPlace::Node(_)));
+        let node = |(_, effect): &(u64, Effect)| match *effect {
             Effect::Outage(node, _) | Effect::Unready(node) => Some(node),
             _ => None,
         };
-        self.faults.borrow().values().flatten().filter_map(node).collect()
+        of_nodes.flat_map(|(_, effects)| effects).filter_map(node).collect()
     }
 
     /// Returns the kind of the latest outage of a node.
     pub(crate) fn outage_of(&self, node: NodeId) -> Option<Kind> {
-        self.faults.borrow().values().flatten().rev().find_map(|effect| match *effect {
-            Effect::Outage(struck, kind) if struck == node => Some(kind),
+        match self.strongest(Effect::Outage(node, Kind::Crashes))? {
+            Effect::Outage(_, kind) => Some(kind),
             _ => None,
-        })
+        }
     }
 
     /// Returns the fault that keeps a node from working normally.
@@ -155,19 +196,19 @@ impl ActiveEffects {
 
     /// Returns whether any fault is active. A spare server that stays down is none.
     pub(crate) fn has_any(&self) -> bool {
-        self.faults.borrow().values().flatten().any(|effect| !matches!(effect, Effect::Down(_)))
+        self.any(|effect| !matches!(effect, Effect::Down(_)))
     }
 
     pub(crate) fn has_lossy_link(&self) -> bool {
-        self.faults
-            .borrow()
-            .values()
-            .flatten()
-            .any(|effect| matches!(effect, Effect::Lossy(_, Setting::Loss(_))))
+        self.any(|effect| matches!(effect, Effect::Lossy(_, Setting::Loss(_))))
     }
 
     pub(crate) fn has_wrong_clock(&self) -> bool {
-        self.faults.borrow().values().flatten().any(|effect| matches!(effect, Effect::Clock(..)))
+        self.any(|effect| matches!(effect, Effect::Clock(..)))
+    }
+
+    fn any(&self, is_wanted: impl Fn(Effect) -> bool) -> bool {
+        self.effects.borrow().values().flatten().any(|(_, effect)| is_wanted(*effect))
     }
 
     /// Returns whether any active effect changes the same setting as `like`, whose amount is ignored.
@@ -177,9 +218,9 @@ impl ActiveEffects {
 
     /// Returns the effect that decides the setting that `like` changes.
     fn strongest(&self, like: Effect) -> Option<Effect> {
-        let faults = self.faults.borrow();
-        let competing = faults.values().flatten().copied().filter(|effect| effect.competes_with(like));
-        competing.max_by_key(|effect| effect.strength())
+        let effects = self.effects.borrow();
+        let of_place = effects.get(&like.place())?.iter().map(|(_, effect)| *effect);
+        of_place.filter(|effect| effect.competes_with(like)).max_by_key(|effect| effect.strength())
     }
 
     /// Brings the world up to date after this effect has begun or ended.
@@ -304,22 +345,9 @@ pub(super) fn end_all(world: World, topology: &Topology, active: &ActiveEffects)
     }
 }
 
-/// Fails the operations of a disk until `end`: one, a fifth or all of them, as `variant` says.
-pub(super) async fn fail_disk(world: World, node: NodeId, kind: Kind, variant: u64, end: impl Future) {
-    let always = FaultRule::new(disk_fault(kind));
-    let rule = match variant % 3 {
-        0 => always.once(),
-        1 => always.rate(Ratio::percent(20)),
-        _ => always,
-    };
+/// Fails the operations of a disk that `rule` selects, until `end`.
+pub(super) async fn fail_disk(world: World, node: NodeId, rule: FaultRule, end: impl Future) {
     let rule = world.disk(node, |disk| disk.fault(rule));
-    end.await;
-    world.disk(node, |disk| disk.remove_fault(rule));
-}
-
-/// Fails the `nth` operation of this kind on a disk, counted from 1, if it comes before `end`.
-pub(super) async fn fail_nth_operation(world: World, node: NodeId, kind: Kind, nth: u64, end: impl Future) {
-    let rule = world.disk(node, |disk| disk.fault(FaultRule::new(disk_fault(kind)).nth(nth)));
     end.await;
     world.disk(node, |disk| disk.remove_fault(rule));
 }

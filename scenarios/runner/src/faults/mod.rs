@@ -23,6 +23,8 @@ mod overlap_tests;
 mod past;
 pub mod plan;
 mod planner;
+#[cfg(test)]
+mod scale_tests;
 pub mod shorten;
 pub mod sites;
 pub mod state;

@@ -71,10 +71,12 @@ impl Topology {
         is_majority(peers.clone().filter(|peer| world.is_cut(server, **peer)).count(), peers.count())
     }
 
+    pub(super) fn can_lead(&self, world: World, server: NodeId) -> bool {
+        world.is_up(server) && !world.is_paused(server) && !self.is_cut_from_majority(world, server)
+    }
+
     pub(super) fn possible_leaders(&self, world: World) -> Vec<NodeId> {
-        let can_lead =
-            |&it: &NodeId| world.is_up(it) && !world.is_paused(it) && !self.is_cut_from_majority(world, it);
-        self.servers.iter().copied().filter(can_lead).collect()
+        self.servers.iter().copied().filter(|server| self.can_lead(world, *server)).collect()
     }
 
     /// Returns whether the servers of a cluster test talk only to clients, so that cuts between them block nothing.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::{OptionFuture, join};
 use stormglass_sim::NodeId;
+use stormglass_sim::fs::FaultRule;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::{Injector, POLL, before};
@@ -11,7 +12,7 @@ use crate::faults::active::{self, Effect};
 use crate::faults::operator::{Operator, is_live};
 use crate::faults::state::LiveRestarts;
 use crate::support::RandomStream;
-use crate::weather::Kind;
+use crate::weather::{Kind, disk_fault};
 
 /// How long a server keeps running after its disk works again, so that clients see what the error did to its memory.
 const REACTION: Duration = Duration::from_millis(500);
@@ -44,7 +45,7 @@ impl Injector {
             }
         };
         let recovery = before(has_exited, join(ready, sleep(MIN_RECOVERY)));
-        let fault = active::fail_nth_operation(world, node, error.kind, nth, recovery);
+        let fault = active::fail_disk(world, node, FaultRule::new(disk_fault(error.kind)).nth(nth), recovery);
         self.active.impose(world, vec![Effect::Outage(node, error.kind)]).during(fault).await;
     }
 

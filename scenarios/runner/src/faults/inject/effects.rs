@@ -7,6 +7,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_sim::activity::{Action, DiskOperation, Event, next_event};
+use stormglass_sim::chance::Ratio;
+use stormglass_sim::fs::FaultRule;
 use stormglass_sim::time::{ClockFault, sleep};
 use stormglass_sim::{Damage, NodeId};
 
@@ -18,7 +20,7 @@ use crate::faults::log::FaultScope;
 use crate::faults::state::{Failover, OverdueStop};
 use crate::faults::step::{Fault, FaultOrigin, NodeSelector};
 use crate::support::span;
-use crate::weather::{Kind, NetworkCut, PartitionShape, Setting};
+use crate::weather::{Kind, NetworkCut, PartitionShape, Setting, disk_fault};
 
 /// The time that a server has between SIGTERM and SIGKILL. Executables get Docker's default.
 const GRACE: Duration = Duration::from_secs(1);
@@ -69,8 +71,7 @@ impl Injector {
 
     /// Describes a cut for the fault log. One that isolates the leader from all other servers has that role.
     fn scope_of_cut(&self, NetworkCut { from, to, one_way }: &NetworkCut) -> FaultScope {
-        let servers = &self.topology.servers;
-        let is_to_rest = to.len() + 1 == servers.len() && to.iter().all(|node| servers.contains(node));
+        let is_to_rest = to.len() + 1 == self.indices.len() && to.iter().all(|node| self.is_server(*node));
         let is_leader = self.reported_leader().is_some_and(|leader| *from == [leader]);
         let role = (is_leader && is_to_rest && !one_way).then_some("leader");
         FaultScope { role, one_way: *one_way, ..self.scope_of_links(from, to) }
@@ -149,7 +150,13 @@ impl Injector {
                 }
             }
             Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors => {
-                return active::fail_disk(world, node, *kind, *random, end).await;
+                let always = FaultRule::new(disk_fault(*kind));
+                let rule = match random % 3 {
+                    0 => always.once(),
+                    1 => always.rate(Ratio::percent(20)),
+                    _ => always,
+                };
+                return active::fail_disk(world, node, rule, end).await;
             }
             Kind::Stalls => {
                 self.trace_fault(due, node, &format!("its disk stalls for {}", span(left)));

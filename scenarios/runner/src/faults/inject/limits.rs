@@ -4,12 +4,12 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::FutureExt;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::wait::FaultTrigger;
-use super::{DueFault, Injector, POLL, before};
+use super::{DueFault, Injector, POLL, RunningFaults, before};
 use crate::faults::active::Effect;
 use crate::faults::membership::MemberStatus;
 use crate::faults::step::FaultOrigin;
@@ -31,7 +31,8 @@ impl Injector {
         };
         // A finding may name a node that its story has since exempted.
         targets.retain(|node| due.fault.origin == FaultOrigin::Fixed || !self.topology.exempt.contains(node));
-        join_all(targets.into_iter().map(|node| self.strike_node(&due, node))).await;
+        let faults = targets.into_iter().map(|node| self.strike_node(&due, node).boxed_local());
+        RunningFaults(faults.collect()).finish().await;
     }
 
     /// Returns the nodes that a planner's random fault strikes, which for some kinds are not those that it names.

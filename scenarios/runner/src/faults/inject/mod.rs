@@ -26,6 +26,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{Either, LocalBoxFuture, join_all, join3, select};
+use stormglass_checker::CollectByInsert;
 use stormglass_sim::activity::{Occurrence, next_event};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
@@ -52,6 +53,8 @@ const POLL: Duration = Duration::from_millis(10);
 pub(crate) struct Injector {
     world: World,
     topology: Topology,
+    /// The index of each server in `topology.servers`.
+    indices: BTreeMap<NodeId, usize>,
     shared: Rc<RefCell<StormState>>,
     active: Rc<ActiveEffects>,
     idle: Rc<IdlePeriods>,
@@ -121,7 +124,10 @@ struct DueFault {
     round: Duration,
 }
 
-/// The faults of a track that have not ended.
+/// The faults of a track, or the parts of one fault with many targets, that have not ended.
+///
+/// Each poll reaches all of them, because a [`FaultEnd`] wakes no task. `join_all` would not do: with more than 30
+/// futures, it polls only those that were woken.
 #[derive(Default)]
 struct RunningFaults<'a>(Vec<LocalBoxFuture<'a, ()>>);
 
@@ -136,6 +142,10 @@ impl RunningFaults<'_> {
         .await
     }
 
+    async fn finish(mut self) {
+        poll_fn(|context| self.poll_all(context)).await;
+    }
+
     /// Polls each fault once, and is ready when all have ended.
     fn poll_all(&mut self, context: &mut Context<'_>) -> Poll<()> {
         self.0.retain_mut(|fault| fault.poll_unpin(context).is_pending());
@@ -148,6 +158,7 @@ impl Injector {
         Injector {
             world,
             traffic: PeerTraffic::new(world, &topology.servers),
+            indices: topology.servers.iter().copied().zip(0..).collect_by_insert(),
             topology,
             shared: shared.clone(),
             active: shared.borrow().active.clone(),
@@ -264,7 +275,7 @@ impl Injector {
             _ = end.set(None);
         }
         drop(track);
-        poll_fn(|context| running.poll_all(context)).await;
+        running.finish().await;
     }
 
     /// Returns false for a step that comes too late, or that `shrink` has removed. It then stays out of the script.

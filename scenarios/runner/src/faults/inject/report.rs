@@ -78,7 +78,7 @@ impl Injector {
 
     pub(super) async fn end_of(&self, due: &DueFault) {
         match &due.end_signal {
-            // `Injector::follow` polls its faults after each step, so this needs no waker.
+            // `Injector::follow` polls its `RunningFaults` after each step, so this needs no waker.
             Some(end) => poll_fn(|_| if end.get().is_some() { Poll::Ready(()) } else { Poll::Pending }).await,
             None => self.sleep_until(due.expected_end).await,
         }
@@ -128,7 +128,7 @@ impl Injector {
         }
         // A reported leader counts only if it was looked up in the planner's current round. Otherwise guess it.
         let reported = self.leader.get().filter(|leader| leader.at >= due.round && due.is_drawn());
-        let guess = || self.traffic.dominant(&self.topology.possible_leaders(self.world));
+        let guess = || self.traffic.dominant(|server| self.topology.can_lead(self.world, server));
         let leader = reported.map(|leader| leader.node).or_else(guess);
         let indices = |nodes: &[NodeId]| nodes.iter().filter_map(|node| self.index_of(*node)).collect();
         Some(AppliedFault {

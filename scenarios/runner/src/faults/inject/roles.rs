@@ -35,18 +35,20 @@ impl Injector {
         let servers = &self.topology.servers;
         // The ranking begins with the servers of `among`, ordered by `order`. The other servers follow.
         let listed = targets.among.iter().filter_map(|name| self.world.id(name));
-        let listed = listed.filter(|node| servers.contains(node)).collect();
+        let listed = listed.filter(|node| self.is_server(*node)).collect();
         let mut ranking = if targets.among.is_empty() { servers.clone() } else { listed };
         if let Some(order) = targets.order {
             // Resume the thread of the latest event, since a suspended server could not say that it leads.
             track.occurrence = None;
             ranking = self.rank(ranking, order).await;
         }
-        let rest: Vec<_> = servers.iter().filter(|server| !ranking.contains(server)).collect();
-        ranking.extend(rest);
+        if ranking.len() < servers.len() {
+            let rest: Vec<_> = servers.iter().filter(|server| !ranking.contains(server)).collect();
+            ranking.extend(rest);
+        }
         let leaders = self.leaders.borrow();
         let former_leader = leaders.iter().rfind(|leader| Some(*leader) != leaders.last()).copied();
-        let printer = track.printer.filter(|node| servers.contains(node));
+        let printer = track.printer.filter(|node| self.is_server(*node));
         let find = |selectors: &[NodeSelector]| {
             let mut nodes = Vec::new();
             for selector in selectors {
@@ -113,6 +115,10 @@ impl Injector {
     }
 
     pub(super) fn index_of(&self, node: NodeId) -> Option<usize> {
-        self.topology.servers.iter().position(|server| *server == node)
+        self.indices.get(&node).copied()
+    }
+
+    pub(super) fn is_server(&self, node: NodeId) -> bool {
+        self.indices.contains_key(&node)
     }
 }

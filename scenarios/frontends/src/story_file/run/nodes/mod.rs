@@ -81,9 +81,7 @@ impl Server for Node {
     }
 
     fn group(&self) -> &str {
-        let setup = &self.run.setup;
-        let position = setup.nodes.iter().position(|node| node.host.name == self.member.host.name);
-        position.map_or(&self.member.host.group, |at| &setup.replicas.groups[at])
+        &self.run.setup.replicas.groups[self.position]
     }
 
     fn is_group_guessed(&self) -> bool {
