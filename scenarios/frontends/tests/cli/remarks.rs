@@ -22,7 +22,6 @@ pub(crate) const TESTS: &[Test] = &[
     ("remarks::actions_and_states_look_wrong", actions_and_states_look_wrong),
     ("remarks::replicas_are_guessed", replicas_are_guessed),
     ("remarks::a_store_has_parts_that_clients_do_not_use", a_store_has_parts_that_clients_do_not_use),
-    ("remarks::an_application_has_its_own_strategies", an_application_has_its_own_strategies),
     ("remarks::the_host_has_other_programs", the_host_has_other_programs),
     ("remarks::the_simulator_has_limits", the_simulator_has_limits),
     ("remarks::earlier_results_are_incomplete", earlier_results_are_incomplete),
@@ -166,15 +165,6 @@ fn a_store_has_parts_that_clients_do_not_use() {
     let toml = format!("{}{admin}{client}\n[faults]\nkinds = []", admin.replace("admin", "db"));
     fs::write(folder.path().join("s.toml"), toml).unwrap();
     call(folder.path(), "run s.toml --seed 1").remark(RemarkKind::IdleServer);
-}
-
-fn an_application_has_its_own_strategies() {
-    let worker = "[[node]]\nname = 'worker'\nrun = ['sh', '-c', 'echo up; exec sleep 9999']\nready = 'up'\n";
-    let Some(folder) = store("", &format!("{worker}idle = true\n{PAUSES}")) else { return };
-    let toml = fs::read_to_string(folder.path().join("s.toml")).unwrap();
-    fs::write(folder.path().join("s.toml"), format!("application = ['worker']\n{toml}")).unwrap();
-    call(folder.path(), "fuzz s.toml --from 0 --seeds 3 -j1 --strategy episodes")
-        .remark(RemarkKind::StrategyIgnored);
 }
 
 fn the_host_has_other_programs() {

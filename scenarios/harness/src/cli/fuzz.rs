@@ -72,8 +72,8 @@ pub struct FuzzCommand {
     /// Order of events: random, fifo, pos or pctcp3. With portfolio, the seed chooses
     #[arg(long, value_name = "NAME", default_value = "portfolio", help_heading = SEARCH_HEADING, hide_short_help = true)]
     schedule: Schedules,
-    /// Fault strategies, separated by commas: walk, episodes, events, elections, rotation, catch-up or races. NAME=N
-    /// changes one weight of the default mix instead
+    /// Fault strategies, separated by commas: walk, episodes, events, elections, rotation, catch-up, races, rare,
+    /// takeovers, long-outage, interruptions or dependencies-only. NAME=N changes one weight of the default mix instead
     #[arg(long, value_name = "NAMES", default_value = "mixed", help_heading = SEARCH_HEADING, hide_short_help = true)]
     strategy: StrategyMix,
     #[command(flatten)]

@@ -124,8 +124,6 @@ remarks! {
         if it should resume, they have broken a server";
     /// A single server, under a `--strategy` for clusters.
     StrategyUnsuited { wanted, need, got } = "the strategy `{wanted}` needs {need}, so its seeds got `{got}`";
-    /// An `application` under any `--strategy`.
-    StrategyIgnored = "--strategy does not apply to the seeds that interrupt a dependency";
     /// Maelstrom nodes that talk only to its services.
     NoPartitionBlocked = "no partition blocked a message between nodes";
     /// A test command that asks for a quiet period.

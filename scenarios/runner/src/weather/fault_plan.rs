@@ -39,6 +39,13 @@ pub(crate) struct ClockFaults {
     pub(crate) freezes: bool,
 }
 
+impl Weather {
+    pub(crate) fn draw_length(&self, world: World) -> Duration {
+        let (shortest, longest) = self.lasts;
+        draw_duration(RandomStream::Weather("length").open(world), shortest, longest)
+    }
+}
+
 impl FaultPlan {
     /// Returns a plan without faults.
     pub(crate) fn calm(lasts: Duration) -> FaultPlan {
@@ -54,9 +61,7 @@ impl FaultPlan {
     /// Draws the periodic faults and rates of a plan from the streams `weather/…` of the world. A storm may replace the
     /// periodic faults by episodes, which are groups of related faults.
     pub fn draw(weather: &Weather, world: World) -> FaultPlan {
-        let (shortest, longest) = weather.lasts;
-        let mut plan =
-            FaultPlan::calm(draw_duration(RandomStream::Weather("length").open(world), shortest, longest));
+        let mut plan = FaultPlan::calm(weather.draw_length(world));
         let kinds = EnabledKinds::draw(weather, world);
         for kind in [Kind::Partitions, Kind::Clocks, Kind::Crashes, Kind::PowerLosses, Kind::Pauses] {
             let stream = RandomStream::Kind(kind.name()).open(world);

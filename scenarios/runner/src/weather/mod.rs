@@ -239,6 +239,10 @@ impl Weather {
         kinds.iter().copied().filter(|kind| self.allows(*kind)).collect()
     }
 
+    pub(crate) fn allows_any(&self, kinds: &[Kind]) -> bool {
+        kinds.iter().any(|kind| self.allows(*kind))
+    }
+
     /// Adds loss, duplication, reordering and delay of messages.
     pub fn links(self) -> Weather {
         self.with(Kind::Links)

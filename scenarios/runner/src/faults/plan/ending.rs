@@ -29,7 +29,7 @@ impl FinalRestart {
             return None;
         }
         let stream = RandomStream::Weather("restart at the end").open(inputs.world);
-        stream.rarely_below(Ratio::percent(mix.final_restart), servers).map(|first| first as usize)
+        stream.rarely_below(Ratio::percent(mix.final_restart.into()), servers).map(|first| first as usize)
     }
 
     /// Plans the restart that begins with the server at index `first`. Returns `None` if the story allows no restart.

@@ -1,31 +1,35 @@
 //! The planners, which choose the faults of a storm, and the [`StormPlan`] that combines them.
 //!
-//! No fault strategy is best for all bugs, so a campaign mixes them; `strategy.rs` draws that of a seed. Here are the
+//! No fault strategy is best for all bugs, so a campaign mixes them; `strategies.rs` has their table. Here are the
 //! plans that need no strategy, and the helpers that planners share.
 
 mod administration;
-pub(crate) mod application;
+mod application;
 pub(crate) mod ending;
 mod episodes;
 mod events;
+mod general;
 pub(crate) mod mix;
 mod periodic;
 mod races;
-mod rare;
+pub(crate) mod rare;
 mod reconnection;
 pub mod repeat;
 mod rotation;
 mod sites;
-mod strategy;
+mod strategies;
 mod takeovers;
+#[cfg(test)]
+mod tests;
 pub(crate) mod timeline;
 mod walk;
 
 use std::time::Duration;
 
-use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
+use stormglass_sim::{NodeId, World};
 
+use self::strategies::ChosenWeights;
 use self::timeline::{TimedFault, Timeline};
 use super::planner::Planner;
 use super::step::{Fault, PlanStep, Script};
@@ -45,12 +49,16 @@ pub(crate) struct PlanInputs<'a> {
     pub(crate) world: World,
     pub(crate) weather: Weather,
     pub(crate) topology: &'a Topology,
+    /// The servers that a tested application relies on.
+    pub(crate) dependencies: &'a [NodeId],
+    pub(crate) weights: ChosenWeights,
     pub(crate) actions: &'a [String],
     /// Whether clients perform generated operations.
     pub(crate) has_workload: bool,
     /// Whether the test has the check `progress`.
     pub(crate) checks_progress: bool,
     pub(crate) is_lossy: bool,
+    pub(crate) has_rare_faults: bool,
 }
 
 impl PlanInputs<'_> {
@@ -84,14 +92,14 @@ pub(crate) struct StormPlan {
     /// The record that replays the storm. It has the length and the rates, and the injector adds the steps.
     pub(crate) script: Script,
     pub(crate) planners: Vec<Box<dyn Planner>>,
-    /// Why a strategy that the user has chosen does not apply.
-    pub(crate) remark: Option<StrategyChange>,
+    pub(crate) remark: Option<UnsuitedStrategy>,
 }
 
 /// Why a storm does not have the strategy that the user has asked for.
-pub(crate) enum StrategyChange {
-    Unsuited { wanted: &'static str, need: &'static str, got: &'static str },
-    Ignored,
+pub(crate) struct UnsuitedStrategy {
+    pub(crate) wanted: &'static str,
+    pub(crate) need: &'static str,
+    pub(crate) got: &'static str,
 }
 
 impl StormPlan {
@@ -105,6 +113,13 @@ impl StormPlan {
             ..Script::default()
         };
         Self { script, planners, remark: None }
+    }
+
+    /// Returns the plan of a storm without periodic faults, and with only those rates that every seed may have.
+    fn of_planners(inputs: &PlanInputs<'_>, lasts: Duration, planners: Vec<Box<dyn Planner>>) -> Self {
+        let mut drawn = FaultPlan::calm(lasts);
+        inputs.adapt_rates(&mut drawn.rates);
+        Self::of(drawn, planners)
     }
 
     /// Returns the plan of exactly these faults, which ends with the last of them.
@@ -129,6 +144,23 @@ impl StormPlan {
         }
         Self { script, planners, remark: None }
     }
+}
+
+/// The strategies that `general.rs` puts together from the same planners.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum GeneralStrategy {
+    /// Each fault waits for progress or for an event, and may change the quorum at the same instant.
+    Walk,
+    /// Groups of related faults at planned times, plus random message, disk and clock faults.
+    Episodes,
+    /// Episodes, plus faults that are triggered by log lines, disk changes or messages.
+    Events,
+    /// A walk that strikes each new leader.
+    Elections,
+    /// A changing minority of the servers is always unavailable, and events trigger more faults.
+    Rotation,
+    /// A walk in which servers fall far behind, and are struck while they catch up.
+    CatchUp,
 }
 
 /// The times that the planners of a strategy share.

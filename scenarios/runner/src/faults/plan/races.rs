@@ -10,16 +10,12 @@ use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::LinkConfig;
 
-use super::mix::Strategy;
 use super::timeline::{TimedFault, Timeline};
 use super::{PlanInputs, StormPlan};
 use crate::faults::step::{Fault, FaultTargets, ServerOrder};
 use crate::faults::topology::Topology;
-use crate::support::{RandomStream, SmallRng};
-use crate::weather::{FaultPlan, Kind, draw_duration, lossy_link};
-
-/// The share of the seeds that get this strategy by default, if it suits the story.
-const SEEDS: Ratio = Ratio::new(1, 6);
+use crate::support::SmallRng;
+use crate::weather::{FaultPlan, Kind, lossy_link};
 
 /// The longest delay of the stragglers. It outlasts several round trips, but not a usual timeout.
 const MAX_DELAY: Duration = Duration::from_millis(160);
@@ -39,16 +35,14 @@ const MAX_GAP: Duration = Duration::from_millis(160);
 /// How long a server is down. Most messages that are in flight at its crash must reach its next start.
 const DOWNTIME: Duration = Duration::from_micros(500);
 
-/// Decides whether a seed of the default mix gets this strategy. The decision has its own stream, so that the other
-/// seeds do not depend on it.
-pub(super) fn is_drawn(inputs: &PlanInputs<'_>) -> bool {
+/// Returns whether a story with replicas and generated operations gets this strategy by default.
+pub(super) fn suits(inputs: &PlanInputs<'_>) -> bool {
     let PlanInputs { world, weather, topology, .. } = inputs;
     // This strategy has no room for actions and upgrades, which a test declares because it wants them in its seeds.
-    let has_own_faults = !weather.allowed(&[Kind::Commands, Kind::Membership, Kind::Upgrades]).is_empty();
-    let suits = unmet_need(inputs).is_none()
+    let has_own_faults = weather.allows_any(&[Kind::Commands, Kind::Membership, Kind::Upgrades]);
+    weather.has(Kind::Links)
         && !(has_own_faults || inputs.is_lossy || inputs.checks_progress || weather.every_kind)
-        && has_replicas_without_tcp(*world, topology);
-    suits && RandomStream::Weather("races").open(*world).chance(SEEDS)
+        && has_replicas_without_tcp(*world, topology)
 }
 
 /// Returns whether replicas are known to communicate without TCP. With TCP, a late message holds up all later ones of its
@@ -60,25 +54,16 @@ fn has_replicas_without_tcp(world: World, topology: &Topology) -> bool {
         && !nodes.iter().any(|node| world.has_ever_listened(*node))
 }
 
-/// Returns what the story lacks for this strategy.
-pub(super) fn unmet_need(inputs: &PlanInputs<'_>) -> Option<&'static str> {
-    (!inputs.has_workload || !inputs.weather.has(Kind::Links)).then_some("generated operations and `links`")
-}
-
-impl StormPlan {
-    pub(super) fn with_races(inputs: &PlanInputs<'_>, rng: &mut SmallRng) -> Self {
-        let (shortest, longest) = inputs.weather.lasts;
-        let storm = draw_duration(RandomStream::Weather("length").open(inputs.world), shortest, longest);
-        let mut drawn = FaultPlan::calm(storm);
-        let reordering = LinkConfig { reorder: REORDERED, ..LinkConfig::default() };
-        drawn.rates.link = Some(if inputs.is_lossy { lossy_link() } else { reordering });
-        drawn.rates.stragglers = Some(rng.divide_by_up_to(MAX_DELAY, 4));
-        let restarts = if rng.percent(RESTARTING) { draw_restarts(inputs, storm, rng) } else { Vec::new() };
-        let mut plan = Self::of(drawn, vec![Timeline::boxed(restarts)]);
-        plan.script.strategies.push(Strategy::Races.name().into());
-        plan.script.wants_contention = true;
-        plan
-    }
+pub(super) fn plan(inputs: &PlanInputs<'_>, rng: &mut SmallRng) -> StormPlan {
+    let storm = inputs.weather.draw_length(inputs.world);
+    let mut drawn = FaultPlan::calm(storm);
+    let reordering = LinkConfig { reorder: REORDERED, ..LinkConfig::default() };
+    drawn.rates.link = Some(if inputs.is_lossy { lossy_link() } else { reordering });
+    drawn.rates.stragglers = Some(rng.divide_by_up_to(MAX_DELAY, 4));
+    let restarts = if rng.percent(RESTARTING) { draw_restarts(inputs, storm, rng) } else { Vec::new() };
+    let mut plan = StormPlan::of(drawn, vec![Timeline::boxed(restarts)]);
+    plan.script.wants_contention = true;
+    plan
 }
 
 /// Draws a series of brief outages, each of as many replicas as `max_down` allows.

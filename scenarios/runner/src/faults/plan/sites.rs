@@ -36,7 +36,7 @@ pub(super) fn draw(inputs: &PlanInputs<'_>, times: StormTimes, percent: u64) -> 
     use Kind::*;
     // A story that allows crash points also tolerates crashes at disk changes.
     let weather = if inputs.weather.has(CrashPoints) { inputs.weather.crashes() } else { inputs.weather };
-    let has_faults = !weather.allowed(&[Crashes, PowerLosses, WriteErrors, SyncErrors, FullDisks]).is_empty();
+    let has_faults = weather.allows_any(&[Crashes, PowerLosses, WriteErrors, SyncErrors, FullDisks]);
     let mut rng = SmallRng(RandomStream::Weather("sites").open(inputs.world).next_u64());
     if !has_faults || inputs.topology.servers.is_empty() || !rng.percent(percent) {
         return Vec::new();

@@ -14,8 +14,7 @@ use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 use stormglass_sim::activity::Action;
 
-use super::mix::Strategy;
-use super::{PlanInputs, StormTimes, pick_kind};
+use super::{GeneralStrategy, PlanInputs, StormTimes, pick_kind};
 use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{EventOdds, EventPattern, EventSource, Fault, FaultTargets, PlanStep, Wait};
 use crate::faults::topology::minority;
@@ -200,7 +199,7 @@ impl WalkPlanner {
     /// Draws a walk. The strategies `catch-up` and `elections` are presets of its odds.
     pub(super) fn draw(
         inputs: &PlanInputs<'_>,
-        strategy: Strategy,
+        strategy: GeneralStrategy,
         times: StormTimes,
         rng: &mut SmallRng,
     ) -> Box<Self> {
@@ -213,10 +212,10 @@ impl WalkPlanner {
             absences.retain(|kind| !kind.is_outage());
         }
         let odds = match strategy {
-            Strategy::CatchUp => {
+            GeneralStrategy::CatchUp => {
                 WalkOdds { event: 30, long_lag: 90, new_event: 35, returned_server: 90, ..ODDS }
             }
-            Strategy::Elections => WalkOdds { event: 80, strike_at_event: 15, strike: 15, ..ODDS },
+            GeneralStrategy::Elections => WalkOdds { event: 80, strike_at_event: 15, strike: 15, ..ODDS },
             _ if servers.len() < 3 => WalkOdds { exchange: 10, ..ODDS },
             _ => WalkOdds { event: rng.pick(&[40, 60, 85]).unwrap_or(ODDS.event), ..ODDS },
         };
@@ -231,7 +230,7 @@ impl WalkPlanner {
             minority,
             absences,
             brief_faults,
-            election_line: if strategy == Strategy::Elections { weather.leader_line } else { None },
+            election_line: if strategy == GeneralStrategy::Elections { weather.leader_line } else { None },
             write_bits: if rng.percent(25) { 4 } else { 7 },
             rng: SmallRng(rng.below(u64::MAX)),
             rounds: 0,

@@ -11,7 +11,7 @@ use crate::weather::{Kind, Weather};
 impl FaultControl {
     /// Returns the weather of this seed, in which all `servers` may be down at once if it draws that.
     pub(super) fn draw_max_down(&self, weather: Weather, servers: &[NodeId]) -> Weather {
-        let has_crashes = !weather.allowed(&[Kind::PowerLosses, Kind::Crashes]).is_empty();
+        let has_crashes = weather.allows_any(&[Kind::PowerLosses, Kind::Crashes]);
         let is_cluster_test = self.with(|storm| !storm.topology.groups.is_empty());
         if weather.has_own_max_down || servers.len() < 2 || !has_crashes || !is_cluster_test {
             return weather;

@@ -31,7 +31,7 @@ const MAX_DURATION: Duration = Duration::from_millis(500);
 impl FaultControl {
     /// Draws whether faults begin while the cluster forms.
     pub fn draws_early_faults(&self, weather: Weather) -> bool {
-        let is_possible = !weather.allowed(KINDS).is_empty();
+        let is_possible = weather.allows_any(KINDS);
         if !is_possible || !self.conditions.are_drawn() {
             self.conditions.skip(Dimension::Start, "none of the kinds of faults suits it");
             return false;

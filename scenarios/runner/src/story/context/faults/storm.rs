@@ -15,7 +15,7 @@ use crate::faults::log::SkipReason;
 use crate::faults::plan::ending::{FinalRestart, final_outage};
 use crate::faults::plan::repeat::stretch;
 use crate::faults::plan::timeline::{TimedFault, Timeline};
-use crate::faults::plan::{PlanInputs, StormPlan, StrategyChange};
+use crate::faults::plan::{PlanInputs, StormPlan, UnsuitedStrategy, rare};
 use crate::faults::topology::Topology;
 use crate::outcome::{MissingEvidence, Remark};
 use crate::story::context::ConditionInputs;
@@ -52,17 +52,21 @@ impl FaultControl {
                 world,
                 weather,
                 topology,
+                dependencies,
+                weights: self.setup.options.strategy.weights,
                 actions,
                 has_workload: self.with(|storm| storm.has_workload),
                 checks_progress: self.with(|storm| storm.progress.is_checked),
                 is_lossy: false,
+                has_rare_faults: false,
             };
             let (_, longest_storm) = weather.lasts;
             self.storm_length.set(Some(longest_storm));
-            let time_scale = self.draw_conditions(&inputs, dependencies).await;
+            let time_scale = self.draw_conditions(&inputs).await;
+            inputs.has_rare_faults = self.conditions.has(Condition::RareFaults);
             inputs.is_lossy = self.conditions.has(Condition::LossyNetwork) && weather.has(Kind::Links);
             self.with(|storm| storm.record.enabled.extend(Kind::all().filter(|kind| weather.has(*kind))));
-            let plan = self.plan(&inputs, dependencies);
+            let plan = self.plan(&inputs);
             let without_spared = topology.clone().sparing(world, &plan.script.spared);
             let inputs = PlanInputs { topology: &without_spared, ..inputs };
             let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&inputs, first));
@@ -88,8 +92,8 @@ impl FaultControl {
 
     /// Draws the conditions that depend on a storm, except for those that contradict what the test has set. Returns the
     /// time scale, unless it is the plain one.
-    async fn draw_conditions(&self, inputs: &PlanInputs<'_>, dependencies: &[NodeId]) -> Option<WantedScale> {
-        let PlanInputs { weather, topology, has_workload, checks_progress, .. } = inputs;
+    async fn draw_conditions(&self, inputs: &PlanInputs<'_>) -> Option<WantedScale> {
+        let PlanInputs { weather, topology, dependencies, has_workload, checks_progress, .. } = inputs;
         if !self.conditions.are_drawn() || !weather.has_faults() || topology.servers.is_empty() {
             return None;
         }
@@ -128,31 +132,25 @@ impl FaultControl {
     }
 
     fn obstacle_to_rare_faults(&self, weather: &Weather) -> Option<&'static str> {
-        if !StormPlan::allows_rare_faults(weather) {
+        if !weather.allows_any(rare::KINDS) {
             Some("none of the kinds of faults suits it")
         } else if weather.every_kind {
             Some("every kind of fault must strike in each run")
         } else if weather.may_outlast_clients {
             Some("the clients may finish before the storm ends")
         } else {
-            self.setup.options.strategy.is_chosen().then_some("--strategy chooses the faults")
+            self.setup.options.strategy.weighs_rare_faults().then_some("--strategy chooses the faults")
         }
     }
 
     /// Draws the plan of a storm. A script or faults from a finding, which the run's options hold, replace it.
-    fn plan(&self, inputs: &PlanInputs<'_>, dependencies: &[NodeId]) -> StormPlan {
+    fn plan(&self, inputs: &PlanInputs<'_>) -> StormPlan {
         let (PlanInputs { world, weather, topology, .. }, options) = (inputs, &self.setup.options);
         // Fault strategies wait for events, which native nodes emit only on request.
         include_native_nodes();
         let final_restart = FinalRestart::draw(inputs, options.strategy);
         // Draw a plan even if a script replaces it below, since the runs that verify a fix may copy these decisions.
-        let mut plan = if self.conditions.has(Condition::RareFaults) {
-            StormPlan::with_rare_faults(inputs)
-        } else {
-            StormPlan::for_dependencies(inputs, options.strategy, dependencies)
-                .or_else(|| (!options.strategy.is_chosen()).then(|| StormPlan::with_takeovers(inputs))?)
-                .unwrap_or_else(|| StormPlan::with_strategy(inputs, options.strategy))
-        };
+        let mut plan = StormPlan::draw(inputs);
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
         // The index of this storm among those with random faults, each of which records a script.
         let number = self.with(|storm| storm.record.scripts.len());
@@ -209,12 +207,8 @@ impl FaultControl {
         for line in &plan.script.description {
             self.evidence.add_weather(line.clone());
         }
-        match plan.remark {
-            Some(StrategyChange::Unsuited { wanted, need, got }) => {
-                self.evidence.note(Remark::StrategyUnsuited { wanted, need, got })
-            }
-            Some(StrategyChange::Ignored) => self.evidence.note(Remark::StrategyIgnored),
-            None => {}
+        if let Some(UnsuitedStrategy { wanted, need, got }) = plan.remark {
+            self.evidence.note(Remark::StrategyUnsuited { wanted, need, got });
         }
         let injector = self.injector(topology.clone());
         Box::pin(async move { injector.storm(&plan.script, plan.planners, weather).await })

@@ -1,17 +1,15 @@
-//! Draws the strategy of a seed, and combines its planners with the rates of other faults.
+//! Plans the storms of the general strategies, which combine several planners with the rates of other faults.
 
 use std::time::Duration;
 
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 
-use super::mix::Strategy::{self, CatchUp, Elections, Episodes, Events, Races, Rotation, Walk};
-use super::mix::StrategyMix;
+use super::GeneralStrategy::{self, CatchUp, Elections, Episodes, Events, Rotation, Walk};
 use super::timeline::{TimedFault, Timeline};
 use super::walk::WalkPlanner;
 use super::{
-    LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, races, reconnection, rotation,
-    sites,
+    LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, reconnection, rotation, sites,
 };
 use crate::faults::planner::Planner;
 use crate::support::{RandomStream, SmallRng};
@@ -27,48 +25,34 @@ const MAX_REPEATS: u32 = 50;
 /// protocol often needs several crashes in a row, which a mix of all kinds rarely produces.
 const SOUND_DISKS: u64 = 50;
 
-impl StormPlan {
-    /// Draws a storm: its strategy, its length, the faults that occur at a rate, and then the planners.
-    pub(crate) fn with_strategy(inputs: &PlanInputs<'_>, mix: StrategyMix) -> Self {
-        let rng = &mut SmallRng(RandomStream::Weather("strategy").open(inputs.world).next_u64());
-        let wanted = mix.draw(rng, inputs.has_workload && !inputs.topology.quorum_groups().is_empty());
-        let unmet_need = unmet_need(wanted, inputs);
-        let strategy = if unmet_need.is_some() { Events } else { wanted };
-        if strategy == Races || !mix.is_chosen() && races::is_drawn(inputs) {
-            return Self::with_races(inputs, rng);
-        }
-        let mut inputs = *inputs;
-        if matches!(strategy, Events | Rotation | Elections) && rng.percent(30) {
-            inputs.weather = without_restarts(inputs.weather);
-        }
-        if !inputs.topology.quorum_groups().is_empty() && rng.percent(SOUND_DISKS) {
-            inputs.weather = without_disk_faults(inputs.weather);
-        }
-        let mut drawn = FaultPlan::draw(&inputs.weather, inputs.world);
-        let scale = draw_scale(&inputs, drawn.lasts, rng);
-        // Every strategy draws episodes (groups of related faults), but most keep only a few rare kinds from them.
-        let episodes = episodes::draw(&inputs, drawn.lasts, scale);
-        let onset = episodes.first().map_or(scale / 10, |first| first.at);
-        let times = StormTimes { onset, scale, storm: drawn.lasts };
-        draw_rates(&mut drawn, &inputs, strategy, &episodes, rng);
-        inputs.adapt_rates(&mut drawn.rates);
-
-        let (planners, wants_reads) = draw_planners(&inputs, strategy, times, episodes, rng);
-        let mut plan = Self::of(drawn, planners);
-        plan.script.strategies.push(strategy.name().into());
-        plan.script.wants_reads = wants_reads;
-        if mix.has_weight_for(wanted) {
-            let (wanted, got) = (wanted.name(), strategy.name());
-            plan.remark = unmet_need.map(|need| super::StrategyChange::Unsuited { wanted, need, got });
-        }
-        plan
+/// Draws a storm: its length, the faults that occur at a rate, and then the planners.
+pub(super) fn plan(strategy: GeneralStrategy, inputs: &PlanInputs<'_>, rng: &mut SmallRng) -> StormPlan {
+    let mut inputs = *inputs;
+    if matches!(strategy, Events | Rotation | Elections) && rng.percent(30) {
+        inputs.weather = without_restarts(inputs.weather);
     }
+    if !inputs.topology.quorum_groups().is_empty() && rng.percent(SOUND_DISKS) {
+        inputs.weather = without_disk_faults(inputs.weather);
+    }
+    let mut drawn = FaultPlan::draw(&inputs.weather, inputs.world);
+    let scale = draw_scale(&inputs, drawn.lasts, rng);
+    // Every strategy draws episodes (groups of related faults), but most keep only a few rare kinds from them.
+    let episodes = episodes::draw(&inputs, drawn.lasts, scale);
+    let onset = episodes.first().map_or(scale / 10, |first| first.at);
+    let times = StormTimes { onset, scale, storm: drawn.lasts };
+    draw_rates(&mut drawn, &inputs, strategy, &episodes, rng);
+    inputs.adapt_rates(&mut drawn.rates);
+
+    let (planners, wants_reads) = draw_planners(&inputs, strategy, times, episodes, rng);
+    let mut plan = StormPlan::of(drawn, planners);
+    plan.script.wants_reads = wants_reads;
+    plan
 }
 
 /// Draws the planners of a strategy, given the episodes as `timed`. Also returns whether clients should mostly read.
 fn draw_planners(
     inputs: &PlanInputs<'_>,
-    strategy: Strategy,
+    strategy: GeneralStrategy,
     times: StormTimes,
     mut timed: Vec<TimedFault>,
     rng: &mut SmallRng,
@@ -79,7 +63,7 @@ fn draw_planners(
         timed.retain(|strike| is_rare_elsewhere(strike.fault.kind));
     }
     match strategy {
-        Episodes | Races => {}
+        Episodes => {}
         Events => planners = events::draw(inputs, times, rng),
         Rotation => {
             let turns = rotation::draw(inputs, times, rng);
@@ -106,7 +90,7 @@ fn draw_planners(
 }
 
 /// Returns the percentage of the seeds of a strategy that also aim faults at sites.
-fn share_of_sites(inputs: &PlanInputs<'_>, strategy: Strategy, lacks_episodes: bool) -> u64 {
+fn share_of_sites(inputs: &PlanInputs<'_>, strategy: GeneralStrategy, lacks_episodes: bool) -> u64 {
     let has_points = inputs.weather.has(Kind::CrashPoints);
     match strategy {
         Episodes if !has_points => 30,
@@ -120,26 +104,6 @@ fn share_of_sites(inputs: &PlanInputs<'_>, strategy: Strategy, lacks_episodes: b
     }
 }
 
-/// Returns what the story lacks for a strategy.
-fn unmet_need(strategy: Strategy, inputs: &PlanInputs<'_>) -> Option<&'static str> {
-    let PlanInputs { weather, topology, .. } = inputs;
-    let servers = topology.servers.len();
-    match strategy {
-        Episodes | Events => None,
-        _ if weather.every_kind => Some("a weather without `every_kind`"),
-        Races => races::unmet_need(inputs),
-        Walk if servers == 0 => Some("a server"),
-        CatchUp if servers < 2 => Some("two servers"),
-        Rotation | Elections if servers < 3 => Some("three servers"),
-        Elections if weather.leader_line.is_none() => Some("the text that a new leader logs"),
-        Rotation if rotation::absences(weather, servers).is_empty() => {
-            Some("partitions, pauses, or crashes of a majority")
-        }
-        _ if weather.allowed(super::walk::ABSENCES).is_empty() => Some("a fault that takes a server away"),
-        _ => None,
-    }
-}
-
 /// Returns whether other planners rarely produce this kind, so that every strategy keeps it from the episodes.
 fn is_rare_elsewhere(kind: Kind) -> bool {
     matches!(kind, Kind::Upgrades | Kind::Failovers | Kind::ClientPauses) || kind.destroys_data()
@@ -147,7 +111,7 @@ fn is_rare_elsewhere(kind: Kind) -> bool {
 
 /// Removes the faults that restart a server if others remain, because a restart repairs whatever is wrong in memory.
 fn without_restarts(weather: Weather) -> Weather {
-    if weather.every_kind || weather.allowed(&[Kind::Partitions, Kind::Pauses]).is_empty() {
+    if weather.every_kind || !weather.allows_any(&[Kind::Partitions, Kind::Pauses]) {
         return weather;
     }
     let restarts = |kind: &Kind| kind.is_outage() && !matches!(kind, Kind::Pauses | Kind::Upgrades);
@@ -156,7 +120,7 @@ fn without_restarts(weather: Weather) -> Weather {
 
 /// Removes the faults that make a disk fail or a node slow, unless the test has listed its kinds or has no crashes.
 fn without_disk_faults(weather: Weather) -> Weather {
-    let has_crashes = !weather.allowed(&[Kind::Crashes, Kind::PowerLosses]).is_empty();
+    let has_crashes = weather.allows_any(&[Kind::Crashes, Kind::PowerLosses]);
     if weather.every_kind || !weather.has_defaults || !has_crashes {
         return weather;
     }
@@ -177,7 +141,7 @@ fn draw_scale(inputs: &PlanInputs<'_>, storm: Duration, rng: &mut SmallRng) -> D
 fn draw_rates(
     drawn: &mut FaultPlan,
     inputs: &PlanInputs<'_>,
-    strategy: Strategy,
+    strategy: GeneralStrategy,
     episodes: &[TimedFault],
     rng: &mut SmallRng,
 ) {
