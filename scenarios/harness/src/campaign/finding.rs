@@ -8,13 +8,15 @@ use serde::{Deserialize, Serialize};
 
 use super::environment::EnvironmentHashes;
 use super::reproduction::REVISION;
-use super::stored::FINDING_FORMAT;
 use super::{Recipe, Reproduction, build};
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Tolerance};
 use crate::run::Catalog;
 use crate::run::inputs::{self, InputStore, Manifest};
 use crate::support::inputs::{Hashes, PRIVATE};
 use crate::support::{LIKELY_CAUSE, cache, print_note};
+
+/// The format of the findings that this version writes. It reads all earlier ones.
+pub(super) const FINDING_FORMAT: u32 = 10;
 
 /// A finding: the recipe of a run, and how that run has ended. `stored/finding.rs` defines its JSON.
 #[derive(Clone, Debug)]

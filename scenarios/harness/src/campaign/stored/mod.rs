@@ -7,8 +7,6 @@ mod outcome;
 #[cfg(test)]
 mod tests;
 
+use super::finding::FINDING_FORMAT;
 pub use finding::Finding;
 pub use outcome::Outcome;
-
-/// The format of the findings that this version writes. It reads all earlier ones.
-pub(super) const FINDING_FORMAT: u32 = 10;
