@@ -11,8 +11,7 @@
 
 use std::time::Duration;
 
-use stormglass_sim::time::sleep;
-
+use super::retry::{Backoff, Retry};
 use super::{Examiner, Participants, Phases};
 use crate::outcome::{Confidence, Health, LoadSample, MissingEvidence, Remark, RequestClass};
 use crate::recovery::{OpCategory, Probe, ProbeOp, WantedOp};
@@ -73,38 +72,44 @@ impl Phases {
         before: &LoadSample,
         since: Duration,
     ) -> Health {
-        let (give_up_at, mut pause) = (since + self.recovery_timeout(), FIRST_PAUSE);
-        loop {
-            let is_over = self.world.now() >= give_up_at;
+        // This gives no deciding sample if the probes or a small sample have already failed.
+        let measure = async |retry: &mut Retry| {
+            let is_first = retry.next_pause == FIRST_PAUSE;
+            if !is_first && self.probe_again(examiner).await == Health::Broken {
+                // The probes have recorded their outage, so there is nothing left to wait for.
+                retry.deadline = Duration::ZERO;
+                return None;
+            }
+            retry.needs_another = !retry.is_overdue();
             // A small sample may fall between two bursts of errors, so only a large one decides.
             let take_small = || examiner.sample(&before.class, SMALL_SAMPLE);
-            if is_over || take_small().await.compared_with(before, Confidence::Hint) != Health::Broken {
-                let after = examiner.deciding_sample(&before.class).await;
-                match after.compared_with(before, Confidence::Verdict) {
-                    Health::Healthy => return Health::Healthy,
-                    health if is_over => return self.report_errors(before, &after, health),
-                    _ => {}
-                }
+            if retry.needs_another
+                && take_small().await.compared_with(before, Confidence::Hint) == Health::Broken
+            {
+                return None;
             }
-            sleep(pause.min(give_up_at.saturating_sub(self.world.now()))).await;
-            pause *= 4;
-            if self.probe_again(examiner).await == Health::Broken {
-                return Health::Broken;
-            }
-        }
+            Some(examiner.deciding_sample(&before.class).await)
+        };
+        let judge = |after: &LoadSample| after.compared_with(before, Confidence::Verdict);
+        let mut retry = Retry::new(self.world, self.recovery_timeout(), FIRST_PAUSE, Backoff::Multiply(4));
+        retry.deadline = since + self.recovery_timeout();
+        let last = retry.run(measure, |after| after.as_ref().map(judge) == Some(Health::Healthy)).await;
+        last.map_or(Health::Broken, |after| self.report_errors(before, &after, judge(&after)))
     }
 
-    /// Records that a class of requests had more errors than without faults, and was not seen to recover.
+    /// Records that a class of requests had more errors than without faults, unless it was seen to recover.
     fn report_errors(&self, before: &LoadSample, after: &LoadSample, health: Health) -> Health {
+        if health == Health::NoEvidence {
+            self.evidence.add_gap(MissingEvidence::UnexaminedErrors);
+        }
+        if health != Health::Broken {
+            return health;
+        }
         let missing = MissingEvidence::MoreErrors {
             requests: after.class.to_string(),
             percent: after.percent(),
             percent_before: before.percent(),
         };
-        if health == Health::NoEvidence {
-            self.evidence.add_gap(MissingEvidence::UnexaminedErrors);
-            return health;
-        }
         // The data may explain the errors in a user's model, as when a queue is often empty.
         let category = self.meter.with(|availability| availability.category_of(&after.class));
         let is_custom = category == Some(OpCategory::Custom);

@@ -4,8 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use stormglass_sim::time::sleep;
 
+use super::retry::{Backoff, Retry};
 use super::{Participants, Phases, RETRY, Server};
 use crate::outcome::{Failure, Health, Remark, Verdict, Violation, ViolationKind, excerpt};
 use crate::support::{printable, span};
@@ -17,11 +17,8 @@ const MAX_PAUSE: Duration = Duration::from_secs(5);
 const CONTEXT: usize = 40;
 const SHOWN: usize = 160;
 
-/// What a server has said about its state.
-struct ReplicaState {
-    server: String,
-    state: Result<String, String>,
-}
+/// What a server has said about its state, or why it has not.
+pub(super) type DescribedState = Result<String, String>;
 
 impl Phases {
     /// Waits until the replicas of each group agree.
@@ -79,46 +76,37 @@ impl Phases {
 
     /// Asks the replicas for their states, with growing pauses, until all agree. Returns a failure at the deadline.
     async fn await_agreement(&self, group: &[Rc<dyn Server>]) -> Option<Failure> {
-        let name = group[0].group();
-        let (mut since, mut pause) = (self.world.now(), RETRY);
-        let ask = async |server: &Rc<dyn Server>| ReplicaState {
-            server: self.world.name(server.id()),
-            state: server.state().await,
-        };
-        loop {
-            let answers =
-                join_all(group.iter().filter(|server| self.must_agree(server.as_ref())).map(ask)).await;
-            for error in answers.iter().filter_map(|answer| answer.state.as_ref().err()) {
+        let mut asked = Vec::new();
+        let measure = async |retry: &mut Retry| {
+            asked = group.iter().filter(|server| self.must_agree(server.as_ref())).cloned().collect();
+            let answers = states(&asked).await;
+            for error in answers.iter().filter_map(|answer| answer.as_ref().err()) {
                 self.evidence.quote_error("state", error);
             }
-            let states: Vec<_> = answers.iter().filter_map(|answer| answer.state.as_deref().ok()).collect();
-            let differ = states.iter().any(|state| *state != states[0]);
-            if !differ && states.len() == answers.len() {
-                self.record_agreement(name, &states);
-                return None;
-            }
             // If the schedule was unfair until now, it may have delayed the replicas, so the timeout restarts.
-            if self.stage.use_fair_schedule() {
-                since = self.world.now();
-            } else if self.world.now() - since >= self.plan.deadline {
-                let (waited, lines) = (span(self.plan.deadline), describe_states(&answers, &states));
-                let witness =
-                    format!("the replicas' answers after {waited} (`deadline` gives more time):{lines}");
-                let (verdict, check, claim) = if differ {
-                    let claim = format!("the replicas of `{name}` have the same state");
-                    (Verdict::Liveness, ViolationKind::Converges.name(), claim)
-                } else {
-                    (
-                        Verdict::Undecided,
-                        "convergence",
-                        format!("every replica of `{name}` describes its state"),
-                    )
-                };
-                return Some(Failure::new(verdict, Violation::new(check, claim, witness)));
+            if !agree(&answers) && self.stage.use_fair_schedule() {
+                (retry.deadline, retry.needs_another) = (self.world.now() + self.plan.deadline, true);
             }
-            sleep(pause).await;
-            pause = MAX_PAUSE.min(2 * pause);
+            answers
+        };
+        let retry = Retry::new(self.world, self.plan.deadline, RETRY, Backoff::DoubleUpTo(MAX_PAUSE));
+        let answers = retry.run(measure, |answers| agree(answers)).await;
+        let name = group[0].group();
+        let states: Vec<_> = answers.iter().filter_map(|answer| answer.as_deref().ok()).collect();
+        if agree(&answers) {
+            self.record_agreement(name, &states);
+            return None;
         }
+        let (verdict, check, claim) = if differ(&answers) {
+            let claim = format!("the replicas of `{name}` have the same state");
+            (Verdict::Liveness, ViolationKind::Converges.name(), claim)
+        } else {
+            (Verdict::Undecided, "convergence", format!("every replica of `{name}` describes its state"))
+        };
+        let names = asked.iter().map(|server| self.world.name(server.id()));
+        let (waited, lines) = (span(self.plan.deadline), describe_states(names.zip(&answers), &states));
+        let witness = format!("the replicas' answers after {waited} (`deadline` gives more time):{lines}");
+        Some(Failure::new(verdict, Violation::new(check, claim, witness)))
     }
 
     /// Records that the replicas agree. That tests something only if there are two states that are not empty.
@@ -137,6 +125,20 @@ impl Phases {
     }
 }
 
+pub(super) async fn states(group: &[Rc<dyn Server>]) -> Vec<DescribedState> {
+    join_all(group.iter().map(|server| server.state())).await
+}
+
+fn agree(states: &[DescribedState]) -> bool {
+    states.iter().all(Result::is_ok) && !differ(states)
+}
+
+/// Returns whether two replicas have described different states.
+pub(super) fn differ(states: &[DescribedState]) -> bool {
+    let mut described = states.iter().flatten();
+    described.next().is_some_and(|first| described.any(|other| other != first))
+}
+
 /// Returns whether the output of a command that has exited with 0 begins like an error message.
 pub fn reads_like_error(output: &str) -> bool {
     let mut words = output.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
@@ -152,12 +154,12 @@ pub fn reads_like_error(output: &str) -> bool {
 }
 
 /// Returns a line for each server, which shows its state around the first difference. Each follows a line break.
-fn describe_states(all: &[ReplicaState], states: &[&str]) -> String {
+fn describe_states<'a>(all: impl Iterator<Item = (String, &'a DescribedState)>, states: &[&str]) -> String {
     let common =
         |state: &&str| state.chars().zip(states[0].chars()).take_while(|(one, other)| one == other).count();
     let first_difference = states.iter().filter(|state| **state != states[0]).map(common).min();
     let skipped = first_difference.unwrap_or(0).saturating_sub(CONTEXT);
-    let line = |ReplicaState { server, state }: &ReplicaState| {
+    let line = |(server, state): (String, &DescribedState)| {
         let text = match state {
             Ok(state) => {
                 let mut rest = state.chars().skip(skipped);
@@ -171,5 +173,5 @@ fn describe_states(all: &[ReplicaState], states: &[&str]) -> String {
         // Reports would shorten a line that is not quoted, and could cut out the difference.
         format!("\n| {}", printable(&text.replace('\n', "\\n")))
     };
-    all.iter().map(line).collect()
+    all.map(line).collect()
 }

@@ -5,7 +5,8 @@
 //! ```
 //!
 //! A front end starts the servers and clients, and hands them to [`Phases::run`]. `run_phases` has their order,
-//! and most files of this folder add one step. The storm of a *rehearsal* is replaced by a trial of each part of the test without faults.
+//! and most files of this folder add one step. `retry.rs` has the loop of the checks of the recovery. The storm of a
+//! *rehearsal* is replaced by a trial of each part of the test without faults.
 
 mod administration;
 mod answers;
@@ -30,6 +31,7 @@ mod read_back;
 mod recovery;
 mod rehearsal;
 mod repetition;
+mod retry;
 mod second_leader;
 mod state_trials;
 mod strictness;
@@ -165,16 +167,30 @@ impl Phases {
         self.record_end(participants, front_end);
     }
 
-    #[expect(clippy::too_many_lines, reason = "the order of all phases is to be read in one place")]
     async fn run_phases(
         self: &Rc<Self>,
         participants: &Participants,
         front_end: &dyn ClusterFrontEnd,
     ) -> Result<(), NodeFailed> {
-        let (has_final_phase, has_final_checks) = (front_end.has_final_phase(), front_end.has_final_checks());
+        self.work_through_storm(participants, front_end).await;
+        self.examine(participants, front_end).await?;
+        self.run_final_checks(participants, front_end).await;
+        self.settle(participants).await;
+        // The actions come last, because they may change anything.
+        if !self.faults.actions().durations.is_empty() {
+            self.repeat_actions(participants, front_end).await;
+            self.settle(participants).await;
+        }
+        Ok(())
+    }
 
-        // The storm, and the end of ordinary work.
-        if has_final_phase {
+    /// Runs the storm, and ends the ordinary work of clients and actions.
+    async fn work_through_storm(
+        self: &Rc<Self>,
+        participants: &Participants,
+        front_end: &dyn ClusterFrontEnd,
+    ) {
+        if front_end.has_final_phase() {
             self.storm(participants, front_end).await;
             self.end_ordinary_operations(participants, front_end).await;
         } else if participants.clients.is_empty() {
@@ -187,77 +203,33 @@ impl Phases {
             self.finish_actions(participants).await;
             self.recover_after_clients(participants).await;
         }
+    }
 
-        // The recovery, the final reads and the probes. Some seeds then restart all servers, and repeat these.
-        let driver = participants.driver.as_deref().filter(|_| has_final_phase);
-        if let Some(driver) = driver {
-            let ending = Ending { phases: self, participants, driver, front_end };
-            'examination: {
-                if has_final_checks {
-                    // These checks must see no write that the history lacks, and may shut the servers down, so the
-                    // probes come before the reads.
-                    self.recover(participants).await?;
-                    if ending.probe_and_read(self.draws_watch()).await? != Health::Healthy {
-                        break 'examination;
-                    }
-                    if let Some(restart) = ending.take_restart() {
-                        ending.reopen_history();
-                        ending.restart(&restart).await?;
-                        self.recover(participants).await?;
-                        if ending.probe_and_read(false).await? != Health::Healthy {
-                            break 'examination;
-                        }
-                    }
-                    self.set_history_complete(true);
-                    break 'examination;
-                }
-                // The reads come first, because a probe's write could overwrite a lost value.
-                if ending.recover_and_read().await? != Health::Healthy {
-                    break 'examination;
-                }
-                let (restart, is_watched) = (ending.take_restart(), self.draws_watch());
-                if restart.is_some() || ending.needs_checked_probes(is_watched) {
-                    ending.reopen_history();
-                    // Probe before the restart, which would release a leaked lock.
-                    let health = ending.probe(ProbeLog::InHistory, is_watched).await;
-                    if health != Health::Broken {
-                        ending.seek_second_leader().await;
-                        if let Some(restart) = restart {
-                            ending.restart(&restart).await?;
-                        }
-                    }
-                    // The probes have written, so the history needs new final reads in any case.
-                    if ending.recover_and_read().await? != Health::Healthy || health == Health::Broken {
-                        break 'examination;
-                    }
-                }
-                // A probe may end the run, so close the history first.
-                self.set_history_complete(true);
-                ending.probe(ProbeLog::InTrace, false).await;
+    /// Lets the servers recover, and compares the replicas. Generated operations add the final reads and the probes.
+    async fn examine(
+        &self,
+        participants: &Participants,
+        front_end: &dyn ClusterFrontEnd,
+    ) -> Result<(), NodeFailed> {
+        if front_end.has_final_phase() {
+            if let Some(driver) = &participants.driver {
+                return Ending { phases: self, participants, driver, front_end }.run().await;
             }
-            ending.dismiss_clients().await;
-        } else {
-            if has_final_phase {
-                self.recover(participants).await?;
-            }
-            self.converge(participants, async || Health::Healthy).await;
+            self.recover(participants).await?;
         }
+        self.converge(participants, async || Health::Healthy).await;
+        Ok(())
+    }
 
-        // The final checks of the test itself. The history has its final reads even if one of them ends the run.
-        if has_final_phase {
+    /// Runs the checks of the test itself. The history has its final reads even if one of them ends the run.
+    async fn run_final_checks(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
+        let driver = participants.driver.as_deref().filter(|_| front_end.has_final_phase());
+        if front_end.has_final_phase() {
             self.evidence.note_clients_finished();
             self.set_history_complete(driver.is_some_and(Driver::has_any_read));
             front_end.final_checks().await;
         }
         self.set_history_complete(driver.is_none_or(Driver::has_any_read));
-
-        // The actions again. They come last, because they may change anything.
-        self.settle(participants).await;
-        if !self.faults.actions().durations.is_empty() {
-            self.repeat_actions(participants, front_end).await;
-            self.settle(participants).await;
-        }
-        Ok(())
     }
 
     /// Tells the storm the groups of replicas, how to wait for a server, and which clients it may tell to rest.

@@ -7,10 +7,10 @@
 use std::time::Duration;
 
 use stormglass_sim::NodeId;
-use stormglass_sim::time::sleep;
 
 use super::driver::ProbeLog;
 use super::read_back::Ending;
+use super::retry::{Backoff, Retry};
 use super::{ClusterFrontEnd, Driver, Examiner, Participants, Phases, Server, StartedClient};
 use crate::outcome::{Baseline, Capability, Health, MissingEvidence, Remark, RequestKind, WorkingShare};
 use crate::recovery::{
@@ -170,20 +170,17 @@ impl Phases {
 
     /// Waits for the calls that still run in a living process, although their clients have given up.
     async fn await_pending_calls(&self, front_end: &dyn ClusterFrontEnd) -> Option<Outage> {
-        let give_up_at = self.world.now() + self.recovery_timeout();
-        loop {
-            let call = front_end.pending_call()?;
-            let missing = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };
-            if call.may_wait {
-                self.evidence.note_outage(Remark::DeclaredOutage { what: &missing.warning() });
-                return None;
-            } else if self.world.now() >= give_up_at {
-                // The call has nothing to wait for.
-                let is_certain = true;
-                return Some(self.outage(missing, is_certain, None));
-            }
-            sleep(POLL).await;
+        let call = Retry::new(self.world, self.recovery_timeout(), POLL, Backoff::Constant)
+            .run(async |_| front_end.pending_call(), |call| call.as_ref().is_none_or(|call| call.may_wait))
+            .await?;
+        let missing = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };
+        if call.may_wait {
+            self.evidence.note_outage(Remark::DeclaredOutage { what: &missing.warning() });
+            return None;
         }
+        // The call has nothing to wait for.
+        let is_certain = true;
+        Some(self.outage(missing, is_certain, None))
     }
 
     /// Finds a server that receives messages but has sent none since its restart, although it did before. It may hang,

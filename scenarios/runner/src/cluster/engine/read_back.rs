@@ -1,4 +1,5 @@
-//! The steps at the end of a test with generated operations: the final reads, and the restart of all servers.
+//! The end of a test with generated operations: the final reads and the probes. Some seeds then restart all servers,
+//! and repeat these.
 
 use std::rc::Rc;
 
@@ -19,21 +20,74 @@ pub(super) struct Ending<'a> {
 }
 
 impl Ending<'_> {
+    /// Examines the recovered cluster, and ends the clients.
+    pub(super) async fn run(&self) -> Result<(), NodeFailed> {
+        if self.front_end.has_final_checks() {
+            self.examine_probes_first().await?;
+        } else {
+            self.examine_reads_first().await?;
+        }
+        self.driver.dismiss();
+        if !self.participants.clients.iter().all(StartedClient::has_ended) {
+            self.phases.clients_finish(&self.participants.clients).await;
+        }
+        Ok(())
+    }
+
+    /// The usual order, because a probe's write could overwrite a lost value.
+    async fn examine_reads_first(&self) -> Result<(), NodeFailed> {
+        if self.recover_and_read().await? != Health::Healthy {
+            return Ok(());
+        }
+        let (restart, is_watched) = (self.take_restart(), self.phases.draws_watch());
+        if restart.is_some() || self.needs_checked_probes(is_watched) {
+            self.reopen_history();
+            // Probe before the restart, which would release a leaked lock.
+            let health = self.probe(ProbeLog::InHistory, is_watched).await;
+            if health != Health::Broken {
+                self.seek_second_leader().await;
+                if let Some(restart) = restart {
+                    self.restart(&restart).await?;
+                }
+            }
+            // The probes have written, so the history needs new final reads in any case.
+            if self.recover_and_read().await? != Health::Healthy || health == Health::Broken {
+                return Ok(());
+            }
+        }
+        // A probe may end the run, so close the history first.
+        self.phases.set_history_complete(true);
+        self.probe(ProbeLog::InTrace, false).await;
+        Ok(())
+    }
+
+    /// The order for a test with final checks. These must see no write that the history lacks, and may shut the
+    /// servers down.
+    async fn examine_probes_first(&self) -> Result<(), NodeFailed> {
+        self.phases.recover(self.participants).await?;
+        let mut health = self.probe_and_read(self.phases.draws_watch()).await?;
+        if health == Health::Healthy
+            && let Some(restart) = self.take_restart()
+        {
+            self.reopen_history();
+            self.restart(&restart).await?;
+            self.phases.recover(self.participants).await?;
+            health = self.probe_and_read(false).await?;
+        }
+        if health == Health::Healthy {
+            self.phases.set_history_complete(true);
+        }
+        Ok(())
+    }
+
     /// Returns whether the probes must enter the history, and so need final reads of their own.
-    pub(super) fn needs_checked_probes(&self, is_watched: bool) -> bool {
+    fn needs_checked_probes(&self, is_watched: bool) -> bool {
         // A fixed sequence of faults never ends with a restart, so it needs another reason to read twice.
         let is_sequence = self.phases.plan.expects_faults && self.front_end.weather().is_none();
         (is_watched || is_sequence && self.has_one_writer()) && self.front_end.is_history_valid()
     }
 
-    pub(super) async fn dismiss_clients(&self) {
-        self.driver.dismiss();
-        if !self.participants.clients.iter().all(StartedClient::has_ended) {
-            self.phases.clients_finish(&self.participants.clients).await;
-        }
-    }
-
-    pub(super) async fn probe_and_read(&self, is_watched: bool) -> Result<Health, NodeFailed> {
+    async fn probe_and_read(&self, is_watched: bool) -> Result<Health, NodeFailed> {
         self.phases.expect_recovery();
         let of_probes = self.probe(ProbeLog::InHistory, is_watched).await;
         self.seek_second_leader().await;
@@ -43,7 +97,7 @@ impl Ending<'_> {
 
     /// Gives the servers time to recover, makes a round of final reads, and compares the replicas. Some systems repair
     /// a replica only when it is read, so the comparison comes last.
-    pub(super) async fn recover_and_read(&self) -> Result<Health, NodeFailed> {
+    async fn recover_and_read(&self) -> Result<Health, NodeFailed> {
         let Self { phases, participants, .. } = *self;
         phases.recover(participants).await?;
         phases.expect_recovery();
@@ -61,20 +115,20 @@ impl Ending<'_> {
     }
 
     /// Returns the planned restart, unless the history is already invalid. The restart could repair the damage.
-    pub(super) fn take_restart(&self) -> Option<FinalRestart> {
+    fn take_restart(&self) -> Option<FinalRestart> {
         let restart = self.phases.faults.take_final_restart()?;
         if self.front_end.is_quiet() || !self.front_end.is_history_valid() { None } else { Some(restart) }
     }
 
     /// Prepares the history for another round of final reads. Those already made then count as ordinary reads. The
     /// check looks only at each client's last reads, so call this only if the history is valid so far.
-    pub(super) fn reopen_history(&self) {
+    fn reopen_history(&self) {
         self.phases.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);
         self.front_end.reopen_history();
     }
 
     /// Restarts the servers batch by batch.
-    pub(super) async fn restart(&self, restart: &FinalRestart) -> Result<(), NodeFailed> {
+    async fn restart(&self, restart: &FinalRestart) -> Result<(), NodeFailed> {
         self.phases.world.note("the servers restart, and the final reads are repeated");
         for (index, batch) in restart.batches.iter().enumerate() {
             if index > 0 {

@@ -9,6 +9,7 @@ use stormglass_sim::activity::Activity;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::driver::Driver;
+use super::retry::{Backoff, Retry};
 use super::{Participants, Phases, Server, participants};
 use crate::recovery::PROBE_TIMEOUT;
 use crate::story::context::evidence::stalls::FirstStall;
@@ -104,17 +105,19 @@ impl Phases {
 
     /// Waits until every node that has failed runs stably again, or until the deadline.
     pub(super) async fn settle(&self, participants: &Participants) {
-        let deadline = self.world.now() + self.plan.deadline.max(MIN_SETTLE_TIMEOUT);
-        loop {
+        let measure = async |retry: &mut Retry| {
             // Update the evidence about the servers' processes, which `is_recovering` reads.
             participants.servers.iter().for_each(|node| node.observe());
-            if !self.evidence.is_recovering() || self.world.now() >= deadline {
-                return;
+            let is_recovering = self.evidence.is_recovering();
+            if is_recovering && !retry.is_overdue() {
+                // An unfair schedule may be what delays the node.
+                self.stage.use_fair_schedule();
             }
-            // An unfair schedule may be what delays the node.
-            self.stage.use_fair_schedule();
-            sleep(POLL).await;
-        }
+            is_recovering
+        };
+        let retry =
+            Retry::new(self.world, self.plan.deadline.max(MIN_SETTLE_TIMEOUT), POLL, Backoff::Constant);
+        retry.run(measure, |is_recovering| !is_recovering).await;
     }
 
     /// Returns whether a disk has lost data, or has failed and no operator helps. Many databases then refuse writes.

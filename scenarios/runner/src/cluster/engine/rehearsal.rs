@@ -13,6 +13,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
+use super::retry::{Backoff, Retry};
 use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY};
 use crate::outcome::{
     Baseline, Capability, DiskUse, Experiment, LoadSample, MissingEvidence, RehearsalPlan, Remark,
@@ -85,12 +86,9 @@ impl Phases {
 
     /// Waits until the jobs have finished, since the seeds take their faults from the sites that these reach now.
     async fn await_surveys(&self) {
-        let deadline = self.world.now() + self.plan.deadline;
-        while self.evidence.rehearsal().surveys.len() < self.faults.log().swept.len()
-            && self.world.now() < deadline
-        {
-            sleep(WORKLOAD).await;
-        }
+        let retry = Retry::new(self.world, self.plan.deadline, WORKLOAD, Backoff::Constant);
+        let is_complete = |surveys: &usize| *surveys >= self.faults.log().swept.len();
+        retry.run(async |_| self.evidence.rehearsal().surveys.len(), is_complete).await;
     }
 
     /// Tells from the syncs of the `servers` since the workload began how they use their disks.
@@ -133,11 +131,10 @@ impl Phases {
         plan: &RehearsalPlan,
     ) {
         // Servers that are ready may still have to elect a leader.
-        let give_up_at = self.world.now() + self.plan.deadline.min(PROBE_TIMEOUT);
-        while self.answers.as_ref().is_some_and(|answers| answers.borrow().awaits_first_success())
-            && self.world.now() < give_up_at
-        {
-            sleep(RETRY).await;
+        if let Some(answers) = &self.answers {
+            let retry =
+                Retry::new(self.world, self.plan.deadline.min(PROBE_TIMEOUT), RETRY, Backoff::Constant);
+            retry.run(async |_| answers.borrow().awaits_first_success(), |is_waiting| !is_waiting).await;
         }
         driver.pause();
         for (name, successes) in &plan.operations {

@@ -11,6 +11,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::convergence::reads_like_error;
+use super::retry::{Backoff, Retry};
 use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, RESTART, RETRY, Server};
 use crate::outcome::{Baseline, Capability, Measurement, MissingEvidence, Remark, WorkingShare};
 
@@ -228,36 +229,46 @@ impl Phases {
         mut due: Vec<ActionTrial>,
         mut others: Vec<ActionTrial>,
     ) -> Vec<ActionTrial> {
-        let (give_up_at, mut pause) = (self.world.now() + self.recovery_timeout(), RETRY);
         let works = |trial: &ActionTrial| !baseline.exceeds(&[trial.measurement()]);
-        loop {
+        let measure = async |retry: &mut Retry| {
             for trial in &mut due {
-                self.retry(trial).await;
+                self.attempt_where_failing(trial).await;
             }
             others.extend(due.extract_if(.., |trial| works(trial)));
-            if due.is_empty() || pause == MAX_PAUSE && self.world.now() >= give_up_at {
-                return due;
+            retry.needs_another = !due.is_empty() && (retry.next_pause < MAX_PAUSE || !retry.is_overdue());
+            if retry.needs_another {
+                self.interleave(std::mem::take(&mut others), &mut due, works).await;
             }
-            // One action may prepare what a failing one needs, and the next may undo that. So run them in the order
-            // of the rehearsal, and retry the failing ones after each.
-            others.sort_by(|a, b| a.name.cmp(&b.name));
-            for mut other in std::mem::take(&mut others) {
-                other.failing = self.working_servers(&other);
-                self.retry(&mut other).await;
-                for round in 0..BRIEF_ROUNDS {
-                    for trial in due.iter_mut().filter(|trial| !works(trial)) {
-                        sleep(RESTART + RETRY * round).await;
-                        self.retry(trial).await;
-                    }
+            due.len()
+        };
+        let retry = Retry::new(self.world, self.recovery_timeout(), RETRY, Backoff::DoubleUpTo(MAX_PAUSE));
+        retry.run(measure, |failing| *failing == 0).await;
+        due
+    }
+
+    /// One action may prepare what a failing one needs, and the next may undo that. So this runs the `others` in the
+    /// order of the rehearsal, and retries the `due` ones after each.
+    async fn interleave(
+        &self,
+        mut others: Vec<ActionTrial>,
+        due: &mut [ActionTrial],
+        works: impl Fn(&ActionTrial) -> bool,
+    ) {
+        others.sort_by(|a, b| a.name.cmp(&b.name));
+        for mut other in others {
+            other.failing = self.working_servers(&other);
+            self.attempt_where_failing(&mut other).await;
+            for round in 0..BRIEF_ROUNDS {
+                for trial in due.iter_mut().filter(|trial| !works(trial)) {
+                    sleep(RESTART + RETRY * round).await;
+                    self.attempt_where_failing(trial).await;
                 }
             }
-            sleep(pause).await;
-            pause = MAX_PAUSE.min(2 * pause);
         }
     }
 
     /// Tries an action where it has failed, and on further servers until it has succeeded somewhere.
-    async fn retry(&self, trial: &mut ActionTrial) {
+    async fn attempt_where_failing(&self, trial: &mut ActionTrial) {
         let mut servers = trial.failing.clone();
         servers.extend(self.working_servers(trial).into_iter().filter(|node| !trial.failing.contains(node)));
         for server in servers {

@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use futures::future::join_all;
 use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::convergence::reads_like_error;
+use super::convergence::{DescribedState, differ, reads_like_error, states};
+use super::retry::{Backoff, Retry};
 use super::{Driver, Participants, Phases, ProbeLog, RETRY, Server};
 use crate::outcome::{Experiment, MissingEvidence, Remark, excerpt};
 use crate::recovery::{Probe, ProbeOp};
@@ -23,8 +23,6 @@ const STATE_KEYS: usize = 16;
 
 /// The most replicas of a group that are cut off in turn. Without the first, which may lead, no write may succeed.
 const MAX_CUT_OFF: usize = 2;
-
-type DescribedState = Result<String, String>;
 
 /// What the state of a replica does while that is cut off.
 #[derive(PartialEq)]
@@ -204,24 +202,8 @@ impl Phases {
         group: &[Rc<dyn Server>],
         suffices: impl Fn(&[DescribedState]) -> bool,
     ) -> Vec<DescribedState> {
-        let (give_up_at, mut pause) = (self.world.now() + self.plan.deadline, RETRY);
-        loop {
-            sleep(pause.min(give_up_at.saturating_sub(self.world.now()))).await;
-            pause *= 2;
-            let found = states(group).await;
-            if suffices(&found) || self.world.now() >= give_up_at {
-                return found;
-            }
-        }
+        let mut retry = Retry::new(self.world, self.plan.deadline, RETRY, Backoff::Multiply(2));
+        retry.pause().await;
+        retry.run(async |_| states(group).await, |found| suffices(found)).await
     }
-}
-
-async fn states(group: &[Rc<dyn Server>]) -> Vec<DescribedState> {
-    join_all(group.iter().map(|server| server.state())).await
-}
-
-/// Returns whether two replicas have described different states.
-fn differ(states: &[DescribedState]) -> bool {
-    let mut described = states.iter().flatten();
-    described.next().is_some_and(|first| described.any(|other| other != first))
 }
