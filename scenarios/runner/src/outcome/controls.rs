@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Baseline, DiskUse, Experiment, Measurement, is_default};
+use super::{Baseline, DiskUse, Experiment, is_default};
 
 /// What a control has shown. A control that is missing or was cut off gives `Unknown`, which proves nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -50,11 +50,6 @@ impl Controls {
     /// Returns whether the servers keep their data on their disks, so that all of them may be down at once.
     pub(crate) fn is_durable(&self) -> bool {
         self.disk_use() == DiskUse::Syncs || self.survives_outage == Some(Answer::Yes)
-    }
-
-    /// Returns whether the rehearsal does better than one of these measurements.
-    pub(crate) fn exceeds(&self, found: &[Measurement]) -> bool {
-        self.baseline.as_ref().is_some_and(|baseline| baseline.exceeds(found))
     }
 }
 

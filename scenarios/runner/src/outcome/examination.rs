@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Experiment, LoadSample, Verdict};
+use super::{Doubt, Experiment, LoadSample, Verdict};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum RequestKind {
@@ -130,10 +130,25 @@ fn share_of(measurements: &[Measurement], capability: &Capability) -> Option<Wor
 #[serde(default)]
 pub struct Examination {
     pub rehearsal: RehearsalReport,
-    pub(crate) suspicions: Suspicions,
+    /// What an execution with faults could not decide by itself.
+    pub(crate) doubts: Vec<Doubt>,
+    /// The warnings about outages and excuses, which a later execution must not lose.
+    pub(crate) warnings: BTreeSet<String>,
+    /// How often each operation that now fails has succeeded earlier. Those calls may have used up a resource.
+    pub(crate) successes: BTreeMap<String, u64>,
+    /// The roles of the client programs that may have failed because a server refuses work.
+    pub(crate) refused_clients: BTreeSet<String>,
+    /// Whether the run ended after the storm of a Rust story that makes its final reads itself.
+    pub(crate) has_own_ending: bool,
 }
 
 impl Examination {
+    /// Returns whether a run with this verdict may need another execution.
+    pub(crate) fn needs_inquiry(&self, verdict: Verdict) -> bool {
+        verdict != Verdict::Holds
+            || self.doubts.iter().any(|doubt| matches!(doubt, Doubt::Shortfall(_) | Doubt::Errors(_)))
+    }
+
     /// Returns what is still of use when the runner has finished: the survey of a sweep.
     pub(crate) fn for_caller(&self) -> Examination {
         let rehearsal = RehearsalReport {
@@ -169,49 +184,6 @@ pub struct RehearsalReport {
     /// The hashes of the lines that the scripts around a swept command print when they pass.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) usual_lines: BTreeSet<String>,
-}
-
-/// What an execution with faults could not decide by itself, and the facts from which excuses follow.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Suspicions {
-    /// The capabilities that some servers or clients lacked after the faults.
-    pub(crate) shortfalls: Vec<Measurement>,
-    /// How often each operation in `shortfalls` succeeded earlier. Those calls may have used up a resource.
-    pub(crate) successes: BTreeMap<String, u64>,
-    /// The samples of ordinary requests that had errors.
-    pub(crate) load: Vec<LoadSample>,
-    /// The warnings about outages and excuses, which a later execution must not lose.
-    pub(crate) warnings: BTreeSet<String>,
-    /// Whether a request went to another server than its adapter would have chosen.
-    pub(crate) has_redirected: bool,
-    /// The actions that the ending has repeated.
-    pub(crate) repeated: Vec<String>,
-    /// Whether the setup has failed during faults, and again after them.
-    pub(crate) has_failed_setup: bool,
-    /// Whether the run has ended at its start, because it is a cluster test without controls.
-    pub(crate) lacks_controls: bool,
-    /// Whether the last probes have found everything working, so that no refusal explains a failed client.
-    pub(crate) has_seen_health: bool,
-    /// The servers that have had a disk error, and still run.
-    pub(crate) unrestarted: Vec<String>,
-    /// Those of them that leave requests unanswered instead of refusing them.
-    pub(crate) silent: Vec<String>,
-    /// Whether the story says that a server may do so.
-    pub(crate) allows_silence: bool,
-    /// Whether some requests fail, and no control has shown whether they should work.
-    pub(crate) has_unexamined_errors: bool,
-    pub(crate) is_storm_over: bool,
-    /// Whether the run ended after the storm of a Rust story that makes its final reads itself.
-    pub(crate) has_own_ending: bool,
-    /// The roles of the client programs.
-    pub(crate) clients: BTreeSet<String>,
-}
-
-impl Suspicions {
-    /// Returns whether a run with this verdict may need another execution.
-    pub(crate) fn raise_doubts(&self, verdict: Verdict) -> bool {
-        verdict != Verdict::Holds || !self.shortfalls.is_empty() || !self.load.is_empty()
-    }
 }
 
 /// One step of a rehearsal, with the system's answer.

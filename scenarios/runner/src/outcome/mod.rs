@@ -6,6 +6,7 @@ mod code_site;
 mod controls;
 mod defects;
 mod details;
+mod doubt;
 mod examination;
 mod exercised;
 mod experiment;
@@ -52,10 +53,11 @@ pub use clue::Clue;
 pub use controls::{Answer, Controls, RehearsalPlan};
 pub use defects::is_memory_error;
 pub(crate) use details::{FailureDetails, SweptFault};
+pub(crate) use doubt::{Doubt, Unrestarted};
 pub use examination::RehearsalStep;
 pub(crate) use examination::{
     Baseline, Capability, DiskUse, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts,
-    Suspicions, WorkingShare,
+    WorkingShare,
 };
 pub use exercised::{RunFeature, UsageCounts};
 pub(crate) use experiment::Experiment;

@@ -133,7 +133,7 @@ impl RunResult {
     /// Does the same for the text of a remark that another execution has made.
     pub(crate) fn keep_warning(&mut self, text: String) {
         self.tested.notes.insert(text.clone(), 1);
-        self.examination.suspicions.warnings.insert(text);
+        self.examination.warnings.insert(text);
     }
 
     /// Records missing evidence, so that the run cannot pass. This does nothing if the run already has a failure that is

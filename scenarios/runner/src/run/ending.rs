@@ -67,7 +67,7 @@ impl EndedRun<'_> {
         deadlocks.add_to(&mut failures);
         stuck_node.inspect(|node| node.take_blame_for_limit(&mut failures));
         collected.facts.ended_at = self.world.now;
-        collected.examination.suspicions.clients = collected.facts.client_roles();
+        collected.examination.refused_clients = collected.facts.refused_clients();
         let exercised = exercised::of(context, &collected.facts, &activity, serial_nodes);
         // A Rust story without servers, such as a test of threads, may have nothing for a fault to strike.
         let lacks_faults = activity.faults.is_empty()

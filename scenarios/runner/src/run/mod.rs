@@ -38,7 +38,7 @@ use self::mode::{Mode, Need, RunAttempt};
 pub use self::observed::{DebugRequest, ObservedRun};
 pub use self::recipe::Recipe;
 pub use self::request::RunRequest;
-use crate::outcome::{RunResult, StoryKind, Suspicions, Verdict};
+use crate::outcome::{Doubt, Examination, RunResult, StoryKind, Verdict};
 use crate::story::Story;
 use crate::story::context::{RunContext, RunSetup, SeedAndSchedule};
 use crate::story::stage::Stage;
@@ -226,13 +226,12 @@ fn perform(
     let endless_loop = sim.executables().endless_loop;
     let mut ran = EndedRun { story, request, context: &context, shared_seed, world }.conclude(sim);
     let RunAttempt { result, need, .. } = &mut ran.attempt;
-    let of_story = result.examination.suspicions.lacks_controls.then_some(Need::Controls);
+    let of_story = result.examination.doubts.contains(&Doubt::NoControls).then_some(Need::Controls);
     *need = of_story.or(mode.take_need(result)).or(endless_loop.map(Need::TimeIn));
     // Most runs pass, and their facts for excuses would only be parsed and dropped.
-    let suspicions = &mut result.examination.suspicions;
-    if !suspicions.raise_doubts(result.verdict) {
-        *suspicions =
-            Suspicions { warnings: std::mem::take(&mut suspicions.warnings), ..Suspicions::default() };
+    if !result.examination.needs_inquiry(result.verdict) {
+        let Examination { rehearsal, warnings, .. } = std::mem::take(&mut result.examination);
+        result.examination = Examination { rehearsal, warnings, ..Examination::default() };
     }
     ran
 }

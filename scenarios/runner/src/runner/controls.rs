@@ -1,16 +1,14 @@
 //! Makes the rehearsals from which a seed gets its [`Controls`].
 //!
 //! All seeds of a story file share them if they have the same settings. A story in Rust may draw any setting at any time,
-//! so all its seeds begin with the same ones. They may not fit a seed whose settings build another system, or whose work
-//! uses up a resource, and they lack the errors of the requests that it has drawn. Such a seed gets controls of its own.
+//! so all its seeds begin with the same ones. A seed that they do not fit gets controls of its own in `inquiry.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::merge::{Excuse, is_final};
 use super::{Host, Runner, SeedRun, attempts};
 use crate::outcome::{
-    Answer, Confidence, Controls, DiskUse, Experiment, Failure, FailureSignature, Health, LoadSample,
-    RehearsalPlan, RehearsalStep, RunResult, StoryKind, excerpt,
+    Answer, Controls, DiskUse, Experiment, Failure, FailureSignature, RehearsalPlan, RehearsalStep,
+    RunResult, StoryKind, excerpt,
 };
 use crate::run::{RunRequest, start};
 use crate::story::Story;
@@ -25,7 +23,7 @@ const MAX_CACHED: usize = 1000;
 /// What a rehearsal has shown.
 #[derive(Clone)]
 pub(super) struct Rehearsed {
-    controls: Controls,
+    pub(super) controls: Controls,
     /// The keys of its failures, whether they are known or not.
     failures: BTreeSet<String>,
     is_complete: bool,
@@ -102,96 +100,8 @@ impl<H: Host> Runner<H> {
         request.recipe.controls = Some(controls);
     }
 
-    /// Returns the controls for a repetition of `run`, and its excuse, unless the shared controls fit it.
-    pub(super) fn own_controls(
-        &mut self,
-        request: &RunRequest,
-        run: &mut RunResult,
-    ) -> Option<(Controls, Option<Excuse>)> {
-        let (shared, doubts) = (run.controls.clone(), run.examination.suspicions.clone());
-        let has_new_failure = run.failures.iter().any(|failure| !run.rules.knows(failure));
-        let has_intruded = has_new_failure && (doubts.has_redirected || !doubts.repeated.is_empty());
-        if is_final(run, Some(&Excuse::FailsWithoutFaultsToo { has_intruded })) {
-            return None;
-        }
-        let mut own = shared.clone();
-        if run.settings != shared.settings && (has_intruded || !doubts.shortfalls.is_empty()) {
-            own = self.rehearse(like(request, run, REHEARSAL_SEED, RehearsalPlan::default())).controls;
-        }
-        // Before an outage counts, the seed itself is rehearsed, with at least as much work.
-        if !doubts.shortfalls.is_empty() && (own.baseline.is_none() || own.exceeds(&doubts.shortfalls)) {
-            let actions = run.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
-            let plan = RehearsalPlan { actions, operations: doubts.successes, ..Default::default() };
-            own = self.rehearse(like(request, run, request.recipe.seed, plan)).controls;
-            if own.baseline.is_none() && shared.baseline.is_none() {
-                run.examination.suspicions.has_unexamined_errors = true;
-            }
-        }
-        let is_unrepeatable = |name: &String| own.baseline.as_ref().is_some_and(|it| !it.is_repeatable(name));
-        let has_intruded = has_intruded
-            && (doubts.has_redirected && own.passes == Answer::No
-                || doubts.repeated.iter().any(is_unrepeatable));
-        let demands_more = |one: &Controls, other: &Controls| {
-            doubts.shortfalls.chunks(1).any(|found| one.exceeds(found) && !other.exceeds(found))
-        };
-        let is_excused = has_intruded || own.baseline.is_some() && demands_more(&shared, &own);
-        let excuse = is_excused.then_some(Excuse::FailsWithoutFaultsToo { has_intruded });
-        let differs = is_excused || demands_more(&own, &shared);
-        let load = self.load_in_doubt(request, run);
-        if is_final(run, excuse.as_ref()) || !differs && load.is_empty() {
-            return None;
-        }
-        let mut controls = if differs {
-            Controls { repeats_setup: shared.repeats_setup, survives_outage: shared.survives_outage, ..own }
-        } else {
-            shared
-        };
-        // The repetition must have the same faults.
-        controls.baseline.iter_mut().for_each(|baseline| baseline.disk_use = run.controls.disk_use());
-        if !load.is_empty() {
-            controls.baseline.get_or_insert_default().load = load;
-        }
-        Some((controls, excuse))
-    }
-
-    /// Returns a sample without faults for each class of requests that seems to have more errors in `run`, and for
-    /// which that has not waited.
-    pub(super) fn load_in_doubt(&mut self, request: &RunRequest, run: &mut RunResult) -> Vec<LoadSample> {
-        let awaited = run.controls.baseline.as_ref().map_or(&[][..], |baseline| &baseline.load);
-        let mut samples = run.examination.suspicions.load.clone();
-        samples
-            .retain(|after| !is_final(run, None) && awaited.iter().all(|before| before.class != after.class));
-        let mut measure = |seed, classes, warm_up| {
-            let plan = RehearsalPlan {
-                experiment: Some(Experiment::Load { classes, warm_up }),
-                ..Default::default()
-            };
-            self.rehearse(like(request, run, seed, plan)).controls.baseline.unwrap_or_default().load
-        };
-        let compare = |after: &LoadSample, rehearsed: &[LoadSample]| {
-            let before = rehearsed.iter().find(|before| before.class == after.class);
-            before.map_or(Health::NoEvidence, |before| after.compared_with(before, Confidence::Hint))
-        };
-        samples.retain(|after| {
-            compare(after, &measure(REHEARSAL_SEED, vec![after.class.clone()], 0)) != Health::Healthy
-        });
-        let Some(earlier) = samples.iter().map(|sample| sample.earlier).max() else { return Vec::new() };
-        let mut classes = Vec::new();
-        for sample in &samples {
-            if !classes.contains(&sample.class) {
-                classes.push(sample.class.clone());
-            }
-        }
-        let mut own = measure(request.recipe.seed, classes, 2 * earlier);
-        if samples.iter().any(|after| compare(after, &own) == Health::NoEvidence) {
-            run.examination.suspicions.has_unexamined_errors = true;
-        }
-        samples.retain(|after| compare(after, &own) == Health::Broken);
-        own.retain(|before| samples.iter().any(|after| after.class == before.class));
-        own
-    }
-
-    fn rehearse(&mut self, request: RunRequest) -> Rehearsed {
+    /// Makes a rehearsal, unless an equal one has been made.
+    pub(super) fn rehearse(&mut self, request: RunRequest) -> Rehearsed {
         let key = serde_json::to_string(&request).expect("a rehearsal has no paths");
         if !self.rehearsals.contains_key(&key) {
             let rehearsed = Rehearsed::of(&self.execute(request).result);
@@ -239,11 +149,4 @@ impl<H: Host> Runner<H> {
         }
         rehearsal
     }
-}
-
-/// Returns the request of a rehearsal that has the settings of `run`.
-fn like(request: &RunRequest, run: &RunResult, seed: u64, plan: RehearsalPlan) -> RunRequest {
-    let mut rehearsal = request.rehearsed(seed, plan);
-    rehearsal.recipe.rules.settings.recalled.clone_from(&run.settings);
-    rehearsal
 }

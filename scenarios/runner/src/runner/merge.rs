@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 
 use crate::outcome::{
     ErrorOrigin, Failure, FailureSignature, MissingEvidence, Remark, RunResult, Severity, StoryKind,
-    Tolerance, Verdict, ViolationKind, without_values,
+    Tolerance, Unrestarted, Verdict, ViolationKind, without_values,
 };
 
 /// A reason why a correct system could have failed in an earlier execution. A control run is the proof of each.
@@ -73,18 +73,16 @@ fn is_bug(failure: &Failure) -> bool {
 
 /// Returns whether a server hangs after a disk error, although the story does not allow that. A restart cures a deadlock
 /// too, so it is no excuse.
-pub(super) fn is_silent(run: &RunResult) -> bool {
-    let suspicions = &run.examination.suspicions;
-    let hangs = !suspicions.silent.is_empty()
+pub(super) fn is_silent(run: &RunResult, unrestarted: &Unrestarted) -> bool {
+    let hangs = !unrestarted.silent.is_empty()
         || run.gaps.iter().any(|gap| matches!(gap, MissingEvidence::CallNeverReturns { .. }))
         || run.failures.iter().any(|failure| failure.violation.kind() == ViolationKind::Deadlock);
-    hangs && !suspicions.allows_silence
+    hangs && !unrestarted.allows_silence
 }
 
 /// Adds to the failures of a silent run why they are not excused, and how to declare an exception.
-pub(super) fn blame_silence(mut run: RunResult) -> RunResult {
-    let suspicions = &run.examination.suspicions;
-    let servers = if suspicions.silent.is_empty() { &suspicions.unrestarted } else { &suspicions.silent };
+pub(super) fn blame_silence(mut run: RunResult, unrestarted: &Unrestarted) -> RunResult {
+    let servers = if unrestarted.silent.is_empty() { &unrestarted.servers } else { &unrestarted.silent };
     let declaration = match run.profile {
         StoryKind::StoryFile => "add `silent-after-disk-errors = true` to [faults]",
         _ => "call `stage.allow_silence_after_disk_errors()`",
@@ -100,15 +98,14 @@ pub(super) fn blame_silence(mut run: RunResult) -> RunResult {
 /// Returns whether a server that refuses work could cause this failure: something is stuck, or a client has given up.
 fn may_be_refusal(failure: &Failure, run: &RunResult) -> bool {
     use FailureSignature::{Check, Exit, Test, Unexplained};
-    let suspicions = &run.examination.suspicions;
     match &failure.identity {
         _ if matches!(failure.verdict, Verdict::Liveness | Verdict::Undecided) => true,
         Exit { role, .. } | Test { role, .. } | Unexplained { role } => {
-            suspicions.clients.contains(role) && !suspicions.has_seen_health
+            run.examination.refused_clients.contains(role)
         }
         // Such a story gives up with an `unwrap` or `expect` of its final read. A claim or an assertion is about data.
         Check { violation, .. } => {
-            suspicions.has_own_ending
+            run.examination.has_own_ending
                 && violation.kind() == ViolationKind::Panic
                 && !ErrorOrigin::of(&violation.claim).is_assertion()
         }
@@ -140,10 +137,10 @@ pub(super) fn is_final(run: &RunResult, excuse: Option<&Excuse>) -> bool {
 
 /// Returns the result of a seed after the execution `later`, which gains the evidence of the earlier one.
 pub(super) fn merge(earlier: RunResult, mut later: RunResult, excuse: Option<&Excuse>) -> RunResult {
-    let mut warnings = Vec::from_iter(earlier.examination.suspicions.warnings.iter().cloned());
+    let mut warnings = Vec::from_iter(earlier.examination.warnings.iter().cloned());
     // The outages that only warn were measured against the wrong rehearsal too. The later execution finds the others.
     if let Some(excuse @ Excuse::FailsWithoutFaultsToo { .. }) = excuse
-        && !earlier.examination.suspicions.warnings.is_subset(&later.examination.suspicions.warnings)
+        && !earlier.examination.warnings.is_subset(&later.examination.warnings)
     {
         warnings = vec![excuse.warning()];
     }
@@ -162,8 +159,6 @@ pub(super) fn merge(earlier: RunResult, mut later: RunResult, excuse: Option<&Ex
     later.verdict = later.failures.iter().map(|failure| failure.verdict).max().unwrap_or(later.verdict);
     later.costs.add(&earlier.costs);
     later.tested.keep_exits_of(&earlier.tested);
-    later.examination.suspicions.has_unexamined_errors |=
-        earlier.examination.suspicions.has_unexamined_errors;
     warnings.into_iter().for_each(|warning| later.keep_warning(warning));
     later
 }

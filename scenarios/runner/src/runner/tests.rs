@@ -1,17 +1,20 @@
 //! Drives the choice and the merging of executions with invented results, and without the simulator.
 
 use std::cell::RefCell;
+use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::attempts::InProcess;
 use super::*;
+use crate::faults::state::LiveRestarts;
 use crate::outcome::{
-    Answer, Baseline, Capability, ErrorOrigin, Failure, FailureSignature, HistorySymptom, LoadSample,
-    Measurement, MissingEvidence, RequestClass, RequestKind, WorkingShare,
+    Answer, Baseline, Capability, Doubt, ErrorOrigin, Failure, FailureSignature, HistorySymptom, LoadSample,
+    Measurement, MissingEvidence, RequestClass, RequestKind, Unrestarted, WorkingShare,
 };
 use crate::run::Recipe;
 use crate::story::Story;
 use crate::support::SmallRng;
+use crate::weather::conditions::Condition;
 
 const OUTAGE_WARNING: &str = "a key cannot be written";
 
@@ -56,6 +59,10 @@ fn writers(share: WorkingShare) -> Vec<Measurement> {
 
 fn sample(failures: u64) -> LoadSample {
     LoadSample { requests: 300, failures, ..LoadSample::new(RequestClass::LargeValue) }
+}
+
+fn unrestarted(is_storm_over: bool) -> Doubt {
+    Doubt::Unrestarted(Unrestarted { servers: vec!["db".into()], is_storm_over, ..Unrestarted::default() })
 }
 
 /// A harmless line that a server logs at its start.
@@ -112,14 +119,15 @@ fn invent(request: &RunRequest, case: u64, is_noisy: bool) -> RunResult {
     if rng.percent(10) {
         run.keep_warning(OUTAGE_WARNING.to_owned());
     }
-    let suspicions = &mut run.examination.suspicions;
-    suspicions.clients.insert("audit".into());
-    suspicions.has_redirected = rng.percent(20);
-    suspicions.is_storm_over = rng.percent(80);
-    suspicions.shortfalls.extend(writers(WorkingShare::Only(1)).into_iter().filter(|_| rng.percent(50)));
-    suspicions.load.extend(rng.percent(20).then(|| sample(100)));
-    suspicions.repeated.extend(rng.percent(20).then(|| "compact".into()));
-    suspicions.unrestarted.extend(rng.percent(50).then(|| "db".into()));
+    run.examination.refused_clients.insert("audit".into());
+    let doubts = &mut run.examination.doubts;
+    doubts.extend(rng.percent(20).then_some(Doubt::Redirection));
+    let is_storm_over = rng.percent(80);
+    doubts
+        .extend(writers(WorkingShare::Only(1)).into_iter().filter(|_| rng.percent(50)).map(Doubt::Shortfall));
+    doubts.extend(rng.percent(20).then(|| Doubt::Errors(sample(100))));
+    doubts.extend(rng.percent(20).then(|| Doubt::RepeatedAction("compact".into())));
+    doubts.extend(rng.percent(50).then(|| unrestarted(is_storm_over)));
     run
 }
 
@@ -214,7 +222,7 @@ fn a_repetition_that_ends_early_cures_nothing() {
             let is_first =
                 request.attempt.live_restarts == LiveRestarts::Never && request.recipe.rehearsal.is_none();
             let mut run = result(request, Vec::from_iter(is_first.then(|| stall(Verdict::Liveness))));
-            run.examination.suspicions.unrestarted.push("db".into());
+            run.examination.doubts.push(unrestarted(false));
             run.inconclusive = (ends_early && !is_first).then(|| "too many faults".into());
             run
         });

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use super::retry::{Backoff, Retry};
 use super::{Examiner, Participants, Phases};
-use crate::outcome::{Confidence, Health, LoadSample, MissingEvidence, Remark, RequestClass};
+use crate::outcome::{Confidence, Doubt, Health, LoadSample, MissingEvidence, Remark, RequestClass};
 use crate::recovery::{OpCategory, Probe, ProbeOp, WantedOp};
 use crate::support::SmallRng;
 
@@ -53,7 +53,7 @@ impl Phases {
         }
         if self.setup.rehearsal.is_none() {
             let samples = examiner.samples_with_errors().await;
-            self.evidence.suspicions().load.extend(samples);
+            self.evidence.raise(samples.into_iter().map(Doubt::Errors));
         }
         if is_watched { self.watch_with_requests(participants, examiner).await } else { Health::Healthy }
     }

@@ -9,7 +9,7 @@ use stormglass_sim::time::sleep;
 
 use super::Strictness;
 use crate::Stage;
-use crate::outcome::{Baseline, Health, Measurement, RehearsalStep, WorkingShare};
+use crate::outcome::{Baseline, Doubt, Health, Measurement, RehearsalStep, WorkingShare};
 use crate::recovery::{Availability, Probe, ProbeOp, ProbeRounds, ProbeStep};
 
 /// A rehearsal repeats its examination until two in a row have the same result, but at most this often.
@@ -86,9 +86,8 @@ impl Examiner<'_> {
         if let Some(baseline) = &mut evidence.rehearsal().baseline {
             baseline.extend(&availability.measure_recovery());
         }
-        let mut suspicions = evidence.suspicions();
-        suspicions.shortfalls.extend(availability.doubts());
-        suspicions.successes.extend(availability.successes_of_failing_operations());
+        evidence.raise(availability.doubts().into_iter().map(Doubt::Shortfall));
+        evidence.examination().successes.extend(availability.successes_of_failing_operations());
         health
     }
 

@@ -12,7 +12,9 @@ use super::driver::ProbeLog;
 use super::read_back::Ending;
 use super::retry::{Backoff, Retry};
 use super::{ClusterFrontEnd, Driver, Examiner, Participants, Phases, Server, StartedClient};
-use crate::outcome::{Baseline, Capability, Health, MissingEvidence, Remark, RequestKind, WorkingShare};
+use crate::outcome::{
+    Baseline, Capability, Doubt, Health, MissingEvidence, Remark, RequestKind, WorkingShare,
+};
 use crate::recovery::{
     OpCategory, Outage, PROBE_TIMEOUT, PartialOutages, Participant, ProbeDepth, ProbeScope,
 };
@@ -33,8 +35,10 @@ impl Ending<'_> {
             availability.may_refuse_writes = phases.may_refuse_writes(participants);
         });
         let scope = phases.scope(front_end, log);
-        phases.evidence.suspicions().has_seen_health = false;
-        phases.evidence.suspicions().has_redirected |= scope.servers.iter().any(Participant::is_redirected);
+        phases.evidence.set_seen_health(false);
+        phases
+            .evidence
+            .raise(scope.servers.iter().any(Participant::is_redirected).then_some(Doubt::Redirection));
         let examiner = phases.examiner(self.driver, scope, log);
         let mut health = examiner.check_recovery(phases.plan.strictness, phases.recovery_timeout()).await;
         if health == Health::Broken {
@@ -47,7 +51,7 @@ impl Ending<'_> {
         }
         if health == Health::Healthy {
             let has_shortfalls = !phases.meter.with(|availability| availability.shortfalls()).is_empty();
-            phases.evidence.suspicions().has_seen_health = !has_shortfalls;
+            phases.evidence.set_seen_health(!has_shortfalls);
             health = phases.compare_load(participants, &examiner, is_watched).await;
         }
         health

@@ -8,7 +8,7 @@ use super::recovery::NodeFailed;
 use super::{ClusterFrontEnd, Driver, Participants, Phases, Server, StartedClient};
 use crate::faults::plan::ending::FinalRestart;
 use crate::faults::topology::is_majority;
-use crate::outcome::{Capability, Health, Measurement, MissingEvidence, RequestKind, WorkingShare};
+use crate::outcome::{Capability, Doubt, Health, Measurement, MissingEvidence, RequestKind, WorkingShare};
 use crate::recovery::PartialOutages;
 
 /// The parts of a run that each step of its ending needs.
@@ -163,7 +163,7 @@ impl Ending<'_> {
         // Until all clients have read, the run may end for waiting longer than its own rehearsal would.
         let share = WorkingShare::Only(participants.clients.len());
         let not_all = Measurement { capability: Capability::Clients(RequestKind::Read), share };
-        phases.evidence.suspicions().shortfalls.push(not_all);
+        phases.evidence.raise([Doubt::Shortfall(not_all)]);
         let is_done = |client: &StartedClient| client.has_ended() || !driver.is_reading(&client.name);
         let is_over = || participants.clients.iter().all(is_done);
         // The deadline applies to each read separately, because there may be many keys.
@@ -173,7 +173,7 @@ impl Ending<'_> {
             phases.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
         }
         if !driver.has_skipped_reads.take() || phases.plan.strictness.policy() == PartialOutages::Warn {
-            phases.evidence.suspicions().shortfalls.pop();
+            phases.evidence.examination().doubts.pop();
         }
         if driver.has_any_read() {
             return Health::Healthy;

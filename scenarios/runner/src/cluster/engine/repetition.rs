@@ -13,7 +13,7 @@ use stormglass_sim::time::{sleep, timeout};
 use super::convergence::reads_like_error;
 use super::retry::{Backoff, Retry};
 use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, RESTART, RETRY, Server};
-use crate::outcome::{Baseline, Capability, Measurement, MissingEvidence, Remark, WorkingShare};
+use crate::outcome::{Baseline, Capability, Doubt, Measurement, MissingEvidence, Remark, WorkingShare};
 
 /// How many rounds over all servers an action gets to succeed once. The pause between the rounds grows.
 const BRIEF_ROUNDS: u32 = 3;
@@ -196,7 +196,7 @@ impl Phases {
             if !baseline.is_repeatable(&trial.name) {
                 // The rehearsal of this seed's own settings may be able to repeat it.
                 let is_in_doubt = self.faults.actions().in_doubt(&trial.name).is_some();
-                self.evidence.suspicions().shortfalls.extend(is_in_doubt.then(|| trial.measurement()));
+                self.evidence.raise(is_in_doubt.then(|| Doubt::Shortfall(trial.measurement())));
                 continue;
             }
             // If a fault may have broken the action, `in_doubt` returns the servers on which it last failed.
@@ -208,9 +208,9 @@ impl Phases {
                 None => others.push(trial),
             }
         }
-        self.evidence.suspicions().repeated.extend(due.iter().map(|trial| trial.name.clone()));
+        self.evidence.raise(due.iter().map(|trial| Doubt::RepeatedAction(trial.name.clone())));
         let broken = self.await_working_actions(baseline, due, others).await;
-        self.evidence.suspicions().shortfalls.extend(broken.iter().map(ActionTrial::measurement));
+        self.evidence.raise(broken.iter().map(|trial| Doubt::Shortfall(trial.measurement())));
         // A client of the test's own, or a fault, may have removed what an action needs.
         let is_certain = baseline.survives_actions
             && !(front_end.has_final_checks()

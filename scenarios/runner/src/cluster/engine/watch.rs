@@ -6,7 +6,7 @@ use std::time::Duration;
 use stormglass_sim::time::sleep;
 
 use super::{Examiner, Participants, Phases};
-use crate::outcome::{Health, RequestClass};
+use crate::outcome::{Doubt, Health, RequestClass};
 use crate::recovery::{Probe, ProbeOp};
 use crate::story::context::ConditionInputs;
 use crate::support::{RandomStream, SmallRng};
@@ -100,7 +100,7 @@ impl Phases {
         // A single error is common, as when a server has closed an idle connection. But it may also be the first of a
         // lasting outage, so everything is probed again.
         let has_errors = samples.iter().any(|sample| sample.failures > 0);
-        self.evidence.suspicions().load.extend(samples.into_iter().filter(|sample| sample.failures > 1));
+        self.evidence.raise(samples.into_iter().filter(|sample| sample.failures > 1).map(Doubt::Errors));
         let health = if has_errors { self.probe_again(examiner).await } else { Health::Healthy };
         let mut doubted = self.setup.controls.baseline.iter().flat_map(|baseline| &baseline.load);
         match doubted.find(|before| before.class == RequestClass::Sparse) {

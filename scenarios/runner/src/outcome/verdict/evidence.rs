@@ -50,6 +50,8 @@ pub(crate) struct Evidence {
     pub(crate) has_servers: bool,
     /// The time at which the clients finished their work. Servers may shut down after that.
     pub(crate) clients_finished_at: Option<Duration>,
+    /// Whether the last probes have found everything working.
+    pub(crate) has_seen_health: bool,
     /// The time from which the servers were watched for minutes, in a seed that does so.
     pub(crate) watched_from: Option<Duration>,
     /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by a newline.
@@ -94,8 +96,11 @@ impl Evidence {
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
     }
 
-    /// Returns the roles by which the signatures of failures name the clients.
-    pub(crate) fn client_roles(&self) -> BTreeSet<String> {
+    /// Returns the clients whose failure a refusal could explain, by the roles that the signatures of failures name.
+    pub(crate) fn refused_clients(&self) -> BTreeSet<String> {
+        if self.has_seen_health {
+            return BTreeSet::new();
+        }
         let all = self.processes.iter().chain(self.rust.nodes.iter().map(|node| &node.process));
         let clients = all.filter(|process| process.subject == ProcessKind::Client);
         clients.map(|process| process.identity_role.clone()).collect()

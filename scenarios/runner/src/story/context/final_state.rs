@@ -11,7 +11,7 @@ use crate::outcome::verdict::{
     Execution, Expectation, NodeRecord, PriorFault, Process, ProcessEnd, ProcessKind, ProgramState,
     hang_in_stop,
 };
-use crate::outcome::{MissingEvidence, Remark};
+use crate::outcome::{Doubt, MissingEvidence, Remark, Unrestarted};
 use crate::story::history::History;
 
 const SIGTERM: i32 = 15;
@@ -71,12 +71,19 @@ impl RunContext {
             servers.into_iter().flatten().map(|it| self.world.name(it)).collect()
         };
         let is_storm_over = self.world.activity(|activity| activity.phase) == Phase::Calm;
-        let mut suspicions = self.evidence.suspicions();
-        suspicions.unrestarted = names(operator.as_ref().map(Operator::unrestarted));
-        suspicions.silent = names(operator.as_ref().map(Operator::silent));
-        suspicions.allows_silence = self.faults.allows_silence();
-        suspicions.is_storm_over = is_storm_over;
-        suspicions.has_own_ending = is_storm_over && !self.setup.has_front_end && !self.faults.has_workload();
+        let servers: Vec<_> = names(operator.as_ref().map(Operator::unrestarted));
+        if !servers.is_empty() {
+            let (silent, allows_silence) =
+                (names(operator.as_ref().map(Operator::silent)), self.faults.allows_silence());
+            self.evidence.raise([Doubt::Unrestarted(Unrestarted {
+                servers,
+                silent,
+                allows_silence,
+                is_storm_over,
+            })]);
+        }
+        self.evidence.examination().has_own_ending =
+            is_storm_over && !self.setup.has_front_end && !self.faults.has_workload();
     }
 
     /// Describes the panics that are tolerated because of disk errors. Call this before the world is dropped.

@@ -28,6 +28,7 @@ pub(crate) use self::evidence::RunEvidence;
 pub(crate) use self::faults::{FaultControl, added_events};
 pub use self::settings::start_of_rounds;
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
+use crate::outcome::Doubt;
 
 /// The inputs of a run, the settings that it has drawn, and the owners of its other state.
 pub struct RunContext {
@@ -70,7 +71,7 @@ impl RunContext {
             report.has_begun = true;
             report.is_strict = is_strict;
         } else if self.setup.lacks_controls {
-            self.evidence.suspicions().lacks_controls = true;
+            self.evidence.raise([Doubt::NoControls]);
             self.evidence.end_broken("a cluster test has controls", "its rehearsal has not run");
         }
     }

@@ -1,11 +1,11 @@
 //! Fills the run's `Examination`. A rehearsal, which has no faults, records what works (the *baseline*) and a
-//! *transcript* of its requests and answers for the user. A run with a storm records its suspicions.
+//! *transcript* of its requests and answers for the user. A run with a storm records its doubts.
 
 use std::cell::RefMut;
 
 use super::RunEvidence;
 use crate::outcome::{
-    Experiment, MissingEvidence, RehearsalReport, RehearsalStep, Remark, Suspicions, excerpt,
+    Doubt, Examination, Experiment, MissingEvidence, RehearsalReport, RehearsalStep, Remark, excerpt,
 };
 
 impl RunEvidence {
@@ -24,9 +24,14 @@ impl RunEvidence {
         RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.examination.rehearsal)
     }
 
-    /// Returns what the runner has to decide. Release the borrow before any other call.
-    pub(crate) fn suspicions(&self) -> RefMut<'_, Suspicions> {
-        RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.examination.suspicions)
+    /// Returns what the execution tells the runner. Release the borrow before any other call.
+    pub(crate) fn examination(&self) -> RefMut<'_, Examination> {
+        RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.examination)
+    }
+
+    /// Leaves something for the runner to decide.
+    pub(crate) fn raise(&self, doubts: impl IntoIterator<Item = Doubt>) {
+        self.examination().doubts.extend(doubts);
     }
 
     /// Adds a warning to the result of a rehearsal, unless it is already there.
@@ -68,12 +73,12 @@ impl RunEvidence {
 
     /// Warns about an outage. Unlike other notes, the warning remains if the seed is executed again.
     pub(crate) fn note_outage(&self, remark: Remark<'_>) {
-        self.suspicions().warnings.insert(remark.to_string());
+        self.examination().warnings.insert(remark.to_string());
         self.note(remark);
     }
 
     /// Notes that the setup has failed during faults, and again after them.
     pub fn note_failed_setup(&self) {
-        self.suspicions().has_failed_setup = true;
+        self.raise([Doubt::FailedSetup]);
     }
 }

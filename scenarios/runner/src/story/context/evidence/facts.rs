@@ -57,6 +57,11 @@ impl RunEvidence {
         verdict::has_failed_node(&self.facts())
     }
 
+    /// Sets whether the last probes have found everything working, so that no refusal explains a failed client.
+    pub(crate) fn set_seen_health(&self, has_seen_health: bool) {
+        self.facts().has_seen_health = has_seen_health;
+    }
+
     /// Notes that the servers have recovered, and are watched from now on.
     pub(crate) fn begin_watch(&self) {
         self.facts().watched_from = Some(self.world.now());
