@@ -278,8 +278,7 @@ impl Pool {
         );
         let failure =
             Failure::new(Verdict::Undecided, Violation::new("determinism", "a seed gives one run", witness));
-        outcome.verdict = outcome.verdict.max(failure.verdict);
-        outcome.failures.push(failure);
+        outcome.edit_failures(|all| all.push(failure));
         outcome
     }
 

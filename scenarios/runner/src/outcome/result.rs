@@ -31,7 +31,7 @@ pub struct RunResult {
     pub rules: RunOptions,
     /// The kind of the story.
     pub profile: StoryKind,
-    /// The verdict, for which known failures count too.
+    /// The verdict that follows from the failures, known ones included. Only `edit_failures` changes it.
     pub verdict: Verdict,
     /// The distinct failures. Known ones come last, and otherwise the most severe comes first, unless
     /// the recipe has a focus.
@@ -136,12 +136,26 @@ impl RunResult {
         self.examination.warnings.insert(text);
     }
 
+    /// Changes the failures, and derives the verdict from them.
+    #[doc(hidden)]
+    pub fn edit_failures(&mut self, edit: impl FnOnce(&mut Vec<Failure>)) {
+        edit(&mut self.failures);
+        self.verdict = super::verdict::verdict_of(&self.failures, self.inconclusive.is_some());
+    }
+
+    /// Returns the result with these failures instead of its own.
+    pub(crate) fn with_failures(mut self, failures: Vec<Failure>) -> RunResult {
+        self.edit_failures(|own| *own = failures);
+        self
+    }
+
     /// Records missing evidence, so that the run cannot pass. This does nothing if the run already has a failure that is
     /// not listed as known.
     pub(crate) fn lacks(&mut self, gap: MissingEvidence) {
         if self.failures.iter().all(|failure| self.rules.knows(failure)) && !self.gaps.contains(&gap) {
-            self.verdict = self.verdict.max(Verdict::Undecided);
-            self.failures.insert(0, super::verdict::failure_of_gap(&gap, &Default::default()));
+            self.edit_failures(|all| {
+                all.insert(0, super::verdict::failure_of_gap(&gap, &Default::default()))
+            });
             self.tested.nothing = [(gap.summary(), 1)].into();
             self.gaps.push(gap);
         }
@@ -254,7 +268,7 @@ impl RunResult {
 
     /// Returns the result with only one of its failures, for a report about that failure.
     pub fn focused_on(&self, failure: &Failure) -> RunResult {
-        RunResult { verdict: failure.verdict, failures: vec![failure.clone()], ..self.clone() }
+        self.clone().with_failures(vec![failure.clone()])
     }
 
     /// Returns whether the run ended early because it ran out of CPU time or memory.

@@ -85,11 +85,12 @@ impl EndedRun<'_> {
 
         // Say what the run has tested. These maps count runs, so that a campaign can add them up.
         let once = |text: String| (text, 1);
+        let has_passed = conclusion.verdict() == Verdict::Holds;
         let tested = &mut conclusion.tested;
         tested.exercised = exercised;
         tested.exits.extend(excused_panics.iter().cloned().map(once));
         tested.excused_exits.extend(excused_panics.into_iter().map(once));
-        tested.exercised.passed_without_faults = lacks_faults && conclusion.verdict == Verdict::Holds;
+        tested.exercised.passed_without_faults = lacks_faults && has_passed;
         tested.absent = executables.absent.into_iter().map(|absent| once(absent.feature)).collect_by_insert();
         tested.file_systems.extend(file_system.map(|model| once(model.name().to_owned())));
         let throttled = executables.throttled.iter().map(|node| Remark::Throttled { node });
@@ -168,7 +169,8 @@ impl EndedRun<'_> {
         mut fault_log: FaultLog,
     ) -> RunResult {
         let Self { story, request, context, world, .. } = self;
-        let Conclusion { verdict, failures, gaps, inconclusive, mut tested } = conclusion;
+        let verdict = conclusion.verdict();
+        let Conclusion { failures, gaps, inconclusive, mut tested } = conclusion;
         if verdict.is_failure() {
             tested.exercised.fail();
         }

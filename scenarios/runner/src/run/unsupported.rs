@@ -15,8 +15,7 @@ const NO_RUNTIME: &str = "code that needs tokio's runtime runs only on Linux. Us
 pub(super) fn explain(outcome: RunResult) -> RunResult {
     let Some(why) = outcome.violation().and_then(missing_feature) else { return outcome };
     let violation = Violation::new(ViolationKind::Unsupported.name(), "the platform can run the story", why);
-    let failures = vec![Failure::new(Verdict::Broken, violation)];
-    RunResult { verdict: Verdict::Broken, failures, ..outcome }
+    outcome.with_failures(vec![Failure::new(Verdict::Broken, violation)])
 }
 
 fn missing_feature(violation: &Violation) -> Option<String> {

@@ -145,7 +145,7 @@ fn unmet(request: &RunRequest, mode: Mode, result: RunResult) -> RunResult {
         }
         _ => lacks_fork(request).failures,
     };
-    RunResult { verdict: Verdict::Broken, failures, ..result }
+    result.with_failures(failures)
 }
 
 impl RunResult {

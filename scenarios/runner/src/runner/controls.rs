@@ -117,7 +117,7 @@ impl<H: Host> Runner<H> {
     pub(super) fn rehearse_with_experiments(&mut self, request: RunRequest) -> SeedRun {
         use FailureSignature::{Assertion, Exit, Sanitizer, Signal};
         let mut rehearsal = self.execute(request.clone());
-        let report = &mut rehearsal.result.examination.rehearsal;
+        let (report, mut first_crash) = (&mut rehearsal.result.examination.rehearsal, None);
         for experiment in std::mem::take(&mut report.experiments) {
             request.announce("the rehearsal starts again, for a step that could harm the system");
             let step = match experiment {
@@ -139,13 +139,15 @@ impl<H: Host> Runner<H> {
                 let answer =
                     excerpt(crash.violation.witness.lines().next().unwrap_or(&crash.violation.claim));
                 // A correct server may quit when it is cut off, or gets too large a request, but it does not crash.
-                if !matches!(crash.identity, Exit { .. }) && rehearsal.result.failures.is_empty() {
-                    rehearsal.result.failures.push(crash.clone());
-                    rehearsal.result.verdict = crash.verdict;
+                if !matches!(crash.identity, Exit { .. }) {
+                    first_crash.get_or_insert_with(|| crash.clone());
                 }
                 report.transcript.push(RehearsalStep { request: step.into(), answer, ok: false });
             }
             report.transcript.extend(found.transcript);
+        }
+        if first_crash.is_some() && rehearsal.result.failures.is_empty() {
+            rehearsal.result.edit_failures(|all| all.extend(first_crash));
         }
         rehearsal
     }

@@ -169,8 +169,7 @@ impl WorkerHost {
         self.servers[index].has_diverged |= has_differed;
         // A failure of the new fork is the one that replays, and it already keeps the campaign from passing.
         if has_differed && !has_failed(&alone) {
-            alone.result.verdict = alone.result.verdict.max(Verdict::Undecided);
-            alone.result.failures.insert(0, divergence(&attempt.result));
+            alone.result.edit_failures(|all| all.insert(0, divergence(&attempt.result)));
         }
         alone
     }

@@ -195,7 +195,7 @@ impl<H: Host> Inquiry<'_, H> {
         if self.has_unexamined_errors {
             merged.lacks(MissingEvidence::UnexaminedErrors);
         }
-        let RunResult { verdict, failures, gaps, tested, costs, .. } = merged;
+        let RunResult { failures, gaps, tested, costs, .. } = merged;
         let mut all = self.executions;
         let controls = all[0].0.result.controls.clone();
         let has_first = |run: &RunResult| {
@@ -209,9 +209,8 @@ impl<H: Host> Inquiry<'_, H> {
             _ = content.map_or_else(|| fs::remove_file(path), |content| fs::write(path, content));
         }
         let examination = shown.result.examination.for_caller();
-        let result =
-            RunResult { verdict, failures, gaps, tested, costs, controls, examination, ..shown.result };
-        SeedRun { result, ..shown }
+        let result = RunResult { gaps, tested, costs, controls, examination, ..shown.result };
+        SeedRun { result: result.with_failures(failures), ..shown }
     }
 }
 

@@ -154,9 +154,8 @@ pub(super) fn merge(earlier: RunResult, mut later: RunResult, excuse: Option<&Ex
     if !kept.is_empty() {
         later.gaps.extend(earlier.gaps.iter().filter(|gap| gap.weight() == Severity::Suspicious).cloned());
     }
-    later.failures.extend(kept);
+    later.edit_failures(|all| all.extend(kept));
     later.failures.sort_by_cached_key(|failure| (later.rules.knows(failure), Reverse(failure.verdict)));
-    later.verdict = later.failures.iter().map(|failure| failure.verdict).max().unwrap_or(later.verdict);
     later.costs.add(&earlier.costs);
     later.tested.keep_exits_of(&earlier.tested);
     warnings.into_iter().for_each(|warning| later.keep_warning(warning));

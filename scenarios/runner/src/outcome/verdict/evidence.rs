@@ -8,7 +8,7 @@ use stormglass_sim::activity::Activity;
 use super::answers::AnswerSummary;
 use super::rust_story::RustStory;
 use super::{MissingEvidence, Process, ProcessKind, exits};
-use crate::outcome::{ActionCounts, ErrorCounts, Operations, Remark, Tested};
+use crate::outcome::{ActionCounts, ErrorCounts, Operations, Tested};
 
 /// The recorded facts about a run, from which its verdict is computed.
 #[derive(Debug, Default)]
@@ -22,9 +22,10 @@ pub(crate) struct Evidence {
     /// The virtual time at the end of the run.
     pub(crate) ended_at: Duration,
     /// For each check that the story has requested, whether it ran.
-    checks: BTreeMap<String, bool>,
-    gaps: Vec<MissingEvidence>,
-    notes: BTreeSet<String>,
+    pub(crate) checks: BTreeMap<String, bool>,
+    /// The missing evidence that only a front end can detect, such as a fault command that failed every time.
+    pub(crate) gaps: Vec<MissingEvidence>,
+    pub(crate) notes: BTreeSet<String>,
     /// The events that this run has lacked, and that some run of a campaign must have.
     pub(crate) missed: BTreeSet<String>,
     /// The summary of the clients' operations, if the story records them.
@@ -59,26 +60,6 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    /// Records that the run cannot pass unless this check runs.
-    pub(crate) fn request_check(&mut self, check: &str) {
-        self.checks.entry(check.to_owned()).or_default();
-    }
-
-    /// Records that a check has examined the run.
-    pub(crate) fn check_ran(&mut self, check: &str) {
-        self.checks.insert(check.to_owned(), true);
-    }
-
-    /// Records missing evidence that only a front end can detect, such as a fault command that failed every time.
-    pub(crate) fn add_gap(&mut self, gap: MissingEvidence) {
-        self.gaps.push(gap);
-    }
-
-    /// Adds a note to the result.
-    pub(crate) fn note(&mut self, remark: Remark<'_>) {
-        self.notes.insert(remark.to_string());
-    }
-
     /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
     pub(super) fn summarize(&self, tested: &mut Tested) {
         let tolerated = |process| exits::tolerated(process).chain(exits::tolerated_children(process));

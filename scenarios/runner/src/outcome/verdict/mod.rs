@@ -1,7 +1,8 @@
 //! Turns the record of a run into its verdict.
 //!
-//! Front ends only record what they expect of each process and what happened, as [`Evidence`]. [`conclude`] is the only
-//! function that lets a run pass. A *gap* is one piece of [`MissingEvidence`], such as "no read was answered".
+//! Front ends only record what they expect of each process and what happened, as [`Evidence`]. [`conclude`] turns
+//! that into failures, and [`verdict_of`] is the only function that lets a run pass. What learns more about a run later
+//! can only change its failures. A *gap* is one piece of [`MissingEvidence`], such as "no read was answered".
 
 mod answers;
 mod caller;
@@ -56,13 +57,24 @@ pub(crate) struct RunRecord {
     pub(crate) inconclusive: Option<String>,
 }
 
-/// The verdict on a run, with its reasons and with what the run has tested.
+/// The reasons for the verdict on a run, and what the run has tested.
 pub(crate) struct Conclusion {
-    pub(crate) verdict: Verdict,
     pub(crate) failures: Vec<Failure>,
     pub(crate) gaps: Vec<MissingEvidence>,
     pub(crate) inconclusive: Option<String>,
     pub(crate) tested: Tested,
+}
+
+impl Conclusion {
+    pub(crate) fn verdict(&self) -> Verdict {
+        verdict_of(&self.failures, self.inconclusive.is_some())
+    }
+}
+
+/// Returns the verdict of a run, which follows from its failures alone. Verdicts are ordered from `Holds` up to `Broken`.
+pub(crate) fn verdict_of(failures: &[Failure], is_inconclusive: bool) -> Verdict {
+    let without_failures = if is_inconclusive { Verdict::Excused } else { Verdict::Holds };
+    failures.iter().map(|failure| failure.verdict).max().unwrap_or(without_failures)
 }
 
 /// Decides the verdict: collects the failures and gaps, and then takes the first of these cases that applies.
@@ -88,7 +100,7 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     if inconclusive.is_some() {
         failures.retain(|failure| matches!(failure.verdict, Verdict::Safety | Verdict::Broken));
         if failures.is_empty() {
-            return Conclusion { verdict: Verdict::Excused, failures, gaps, inconclusive, tested };
+            return Conclusion { failures, gaps, inconclusive, tested };
         }
     }
     // Replicas that have lost a write need no further cause to differ.
@@ -108,15 +120,13 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
             failures.push(failure_of_gap(gap, &evidence));
         }
     }
-    // Known failures go last. Verdicts are ordered from `Holds` up to `Broken`. Equally severe failures keep their
-    // order, since the first often causes the later ones.
+    // Known failures go last. Equally severe failures keep their order, since the first often causes the later ones.
     failures.sort_by_cached_key(|failure| {
         (options.knows(failure), options.continues_after(failure), Reverse(failure.verdict))
     });
     let mut keys = BTreeSet::new();
     failures.retain(|failure| keys.insert(failure.key()));
-    let verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(Verdict::Holds);
-    Conclusion { verdict, failures, gaps, inconclusive: None, tested }
+    Conclusion { failures, gaps, inconclusive: None, tested }
 }
 
 /// Adds the failures that only the end of a run shows, such as a server that stays down, and returns the gaps.

@@ -124,7 +124,7 @@ fn each_end_of_a_node_has_its_verdict() {
     ];
     for (row, (expectation, starts, verdict)) in table.into_iter().enumerate() {
         assert_eq!(
-            conclude(with_process(ProcessKind::Node, expectation, starts)).verdict,
+            conclude(with_process(ProcessKind::Node, expectation, starts)).verdict(),
             verdict,
             "row {row}"
         );
@@ -142,7 +142,7 @@ fn each_end_of_a_client_or_companion_has_its_verdict() {
         (ProcessKind::Started, Companion, vec![ended(3, Code(1)), running(40)], Safety),
     ];
     for (row, (subject, expectation, starts, verdict)) in table.into_iter().enumerate() {
-        assert_eq!(conclude(with_process(subject, expectation, starts)).verdict, verdict, "row {row}");
+        assert_eq!(conclude(with_process(subject, expectation, starts)).verdict(), verdict, "row {row}");
     }
 }
 
@@ -169,7 +169,7 @@ fn a_run_without_telling_answers_has_tested_nothing() {
         record.evidence.answers = Some(answers);
         let conclusion = conclude(record);
         assert_eq!(
-            (conclusion.verdict, conclusion.tested.untested_runs()),
+            (conclusion.verdict(), conclusion.tested.untested_runs()),
             (verdict, untested),
             "{answers:?}"
         );
@@ -189,18 +189,18 @@ fn missing_evidence_has_its_verdict() {
         (MissingEvidence::NoWriteAfterRecovery, Undecided, 0),
     ] {
         let mut record = record();
-        record.evidence.add_gap(gap.clone());
+        record.evidence.gaps.push(gap.clone());
         let conclusion = conclude(record);
-        assert_eq!((conclusion.verdict, conclusion.tested.untested_runs()), (verdict, untested), "{gap:?}");
+        assert_eq!((conclusion.verdict(), conclusion.tested.untested_runs()), (verdict, untested), "{gap:?}");
     }
     let calm = conclude(RunRecord { activity: Activity::default(), ..record() });
-    assert_eq!((calm.verdict, calm.tested.untested_runs()), (Holds, 1));
+    assert_eq!((calm.verdict(), calm.tested.untested_runs()), (Holds, 1));
     assert!(!is_mostly_untested(2, 1) && is_mostly_untested(1, 1));
     let mut unchecked = record();
-    unchecked.evidence.request_check("the history");
-    assert_eq!(conclude(unchecked).verdict, Undecided);
-    assert_eq!(conclude(RunRecord { extent: RunExtent::Aborted, ..record() }).verdict, Undecided);
-    assert_eq!(conclude(RunRecord { extent: RunExtent::CutOff, ..record() }).verdict, Holds);
+    unchecked.evidence.checks.insert("the history".into(), false);
+    assert_eq!(conclude(unchecked).verdict(), Undecided);
+    assert_eq!(conclude(RunRecord { extent: RunExtent::Aborted, ..record() }).verdict(), Undecided);
+    assert_eq!(conclude(RunRecord { extent: RunExtent::CutOff, ..record() }).verdict(), Holds);
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn the_most_severe_failure_decides_and_only_a_stall_can_be_inconclusive() {
     ] {
         let failures = verdicts.iter().map(|verdict| failure(*verdict, &verdict.to_string())).collect();
         let inconclusive = is_inconclusive.then(String::new);
-        let found = conclude(RunRecord { failures, inconclusive, ..record() }).verdict;
+        let found = conclude(RunRecord { failures, inconclusive, ..record() }).verdict();
         assert_eq!((found, found.exit_code()), (verdict, code), "{verdicts:?}");
     }
 }
@@ -235,7 +235,7 @@ fn every_failure_is_kept_once_and_known_ones_come_last() {
         failure(Safety, "lost 2"),
     ];
     record.rules.known.insert(record.failures[0].id());
-    record.evidence.add_gap(MissingEvidence::NoWriteAfterRecovery);
+    record.evidence.gaps.push(MissingEvidence::NoWriteAfterRecovery);
     assert_eq!(claims(record), ["lost 1", "slow", "a write is acknowledged after the storm", "known"]);
 }
 
@@ -246,7 +246,7 @@ fn the_effects_of_a_dead_server_are_no_further_failures() {
         ["the node db does not fail"]
     );
     let mut quit = with_process(ProcessKind::Node, Server, vec![ended(9, Code(0))]);
-    quit.evidence.add_gap(MissingEvidence::NoWriteAfterRecovery);
+    quit.evidence.gaps.push(MissingEvidence::NoWriteAfterRecovery);
     assert_eq!(claims(quit), ["the node db stays up"]);
 }
 
@@ -280,7 +280,7 @@ fn a_crashed_child_fails_unless_a_fault_explains_it() {
             ..running(60)
         };
         let conclusion = conclude(with_process(ProcessKind::Node, Server, vec![start]));
-        assert_eq!((conclusion.verdict, conclusion.tested.exits.len()), (verdict, listed), "{exit}");
+        assert_eq!((conclusion.verdict(), conclusion.tested.exits.len()), (verdict, listed), "{exit}");
     }
 }
 

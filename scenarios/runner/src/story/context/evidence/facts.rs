@@ -21,21 +21,21 @@ impl RunEvidence {
 
     /// Adds a note to the result.
     pub fn note(&self, remark: Remark<'_>) {
-        self.facts().note(remark);
+        self.facts().notes.insert(remark.to_string());
     }
 
     /// Records a *gap*: evidence that the run lacks for a pass.
     pub fn add_gap(&self, missing: MissingEvidence) {
-        self.facts().add_gap(missing);
+        self.facts().gaps.push(missing);
     }
 
     /// Records that the run cannot pass unless this check runs.
     pub fn request_check(&self, check: &str) {
-        self.facts().request_check(check);
+        self.facts().checks.entry(check.to_owned()).or_default();
     }
 
     pub(crate) fn check_ran(&self, check: &str) {
-        self.facts().check_ran(check);
+        self.facts().checks.insert(check.to_owned(), true);
     }
 
     /// Counts an error of an operation, an action or another `subject`.
@@ -173,7 +173,7 @@ impl RunEvidence {
     pub(crate) fn add_outage(&self, missing: MissingEvidence, error: Option<String>) {
         let mut facts = self.facts();
         facts.outage_error = facts.outage_error.take().or(error);
-        facts.add_gap(missing);
+        facts.gaps.push(missing);
     }
 
     pub(crate) fn failure_of_gap(&self, missing: &MissingEvidence) -> Failure {
