@@ -22,10 +22,10 @@ pub(super) enum MessageRole {
 }
 
 /// One direction of a connection. Each end is a node and a port.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct TcpFlow {
-    from: (usize, u64),
-    to: (usize, u64),
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct TcpFlow {
+    pub(super) from: (usize, u64),
+    pub(super) to: (usize, u64),
 }
 
 /// The connections of a run so far.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::Sort as _;
 
-use super::{ParsedRun, ReportStep, StepKind, rarity};
+use super::{ParsedRun, ReportStep, StepKind, faded, rarity};
 use crate::outcome::{Violation, ViolationKind};
 use crate::report::html::messages::{Exchange, LATE_LATENCIES};
 use crate::report::html::words::{cut, list, time};
@@ -73,8 +73,8 @@ impl<'a> TrafficStats<'a> {
         let chain_rank = self.chain_ranks.get(&index);
 
         let mut score = novelty * (0.3 + 0.7 * index as f64 / count as f64);
-        score += 3.0 * rarity(alike, 8.0) / (1.0 + (count - index) as f64 / 5.0);
-        score += chain_rank.map_or(0.0, |rank| 8.0 / (1.0 + *rank as f64 / 8.0));
+        score += faded(3.0 * rarity(alike, 8.0), count - index, 5.0);
+        score += chain_rank.map_or(0.0, |rank| faded(8.0, *rank, 8.0));
         // In a shrunk run every fault matters, unless the story drops all messages of a kind.
         let is_needed = run.is_shrunk && self.random_losses < 6 && has_loss;
         if is_disturbed && (novelty > 0.0 || alike < 3 || is_needed) {

@@ -182,9 +182,9 @@ pub(super) fn rarity(times: usize, usual: f64) -> f64 {
     1.0 / (1.0 + (1.0 + times as f64 / usual).log2())
 }
 
-/// Returns a weight that falls from 1 towards 0 with the distance of `index` from `all`. It is 0.5 at distance `scale`.
-fn recency(index: usize, all: usize, scale: f64) -> f64 {
-    1.0 / (1.0 + (all - index) as f64 / scale)
+/// Returns `weight` for rank 0, and less for later ranks: half of it at `half_rank`.
+fn faded(weight: f64, rank: usize, half_rank: f64) -> f64 {
+    weight / (1.0 + rank as f64 / half_rank)
 }
 
 /// Returns a step for each fault, exit, state and operation. Rare states and late operations score higher.
@@ -211,7 +211,7 @@ fn span_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
             SpanKind::Operation => {
                 operations_so_far += 1;
                 let evidence_bonus = if its_dispute.is_some() { 12.0 } else { 0.0 };
-                let score = 0.8 + 3.7 * recency(operations_so_far, operations, 1.5) + evidence_bonus;
+                let score = 0.8 + 3.7 * faded(1.0, operations - operations_so_far, 1.5) + evidence_bonus;
                 let label = its_dispute.map(|dispute| dispute.label(index)).unwrap_or_default();
                 (StepKind::Operation, format!("{name}: {label}{}", describe_operation(span)), score)
             }
@@ -321,7 +321,7 @@ fn note_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         let event = &trace.events[*index];
         let rare = rarity(first_words[first_word(text)] - 1, 2.0);
         let shared_words = words_with_digits(text).intersection(&of_witness).count().min(2) as f64;
-        let mut score = rare * (0.5 + 1.5 * recency(number, notes.len(), 10.0)) + shared_words;
+        let mut score = rare * (0.5 + 1.5 * faded(1.0, notes.len() - number, 10.0)) + shared_words;
         if event.cause.is_some_and(|cause| on_chain.contains(&cause)) {
             score += 1.5;
         }

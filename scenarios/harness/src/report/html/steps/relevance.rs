@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    AFTER_FAILURE, ParsedRun, ROUTINE, ReportStep, StepKind, rarity, retries, values, words_with_digits,
+    AFTER_FAILURE, ParsedRun, ROUTINE, ReportStep, StepKind, faded, rarity, retries, values,
+    words_with_digits,
 };
 use crate::report::html::files::FileActivity;
 use crate::report::html::{EventKind, OutageKind, TEST_NODE};
@@ -57,11 +58,6 @@ fn raise_last_read(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     for step in steps.iter_mut().filter(|step| step.messages.iter().any(is_read)) {
         step.score = step.score.max(LAST_READ);
     }
-}
-
-/// Returns `weight` for rank 0, and less for later ranks: half of it at `half_rank`.
-fn faded(weight: f64, rank: usize, half_rank: f64) -> f64 {
-    weight / (1.0 + rank as f64 / half_rank)
 }
 
 /// Returns the indices of the steps that pass `test`, the latest first.

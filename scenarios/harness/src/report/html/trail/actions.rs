@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::report::html::segments::TcpFlow;
 use crate::report::html::trace::EventDetail;
 use crate::report::html::{LogEntry, MessageRole, ParsedRun};
 use crate::support::LogLevel;
@@ -46,15 +47,6 @@ impl NodeOutput {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct NodePort {
-    node: usize,
-    port: u64,
-}
-
-/// One direction of a connection: the sender and the receiver.
-type Flow = [NodePort; 2];
-
 /// Returns all output of the nodes up to the failure: first the network messages, then the log entries.
 pub(super) fn node_outputs(run: &ParsedRun<'_>, logs: &[LogEntry]) -> Vec<NodeOutput> {
     let mut outputs = reassemble_messages(run);
@@ -80,8 +72,8 @@ fn reassemble_messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
     let at = |event: usize| run.trace.at(event);
     let mut outputs: Vec<NodeOutput> = Vec::new();
     // Indices into `outputs`: the latest of each flow, and the one of each lost segment by its sequence number.
-    let mut latest: BTreeMap<Flow, usize> = BTreeMap::new();
-    let mut lost: BTreeMap<(Flow, u64), usize> = BTreeMap::new();
+    let mut latest: BTreeMap<TcpFlow, usize> = BTreeMap::new();
+    let mut lost: BTreeMap<(TcpFlow, u64), usize> = BTreeMap::new();
     // The side of a connection that sends data first is assumed to be the client.
     let mut client_flows = BTreeSet::new();
     for segment in run.messages.all.iter().filter(|msg| msg.sent <= run.failure.event && !msg.is_copy) {
@@ -89,10 +81,9 @@ fn reassemble_messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
             continue;
         }
         let detail = run.trace.detail(segment.sent);
-        let from = NodePort { node: segment.from, port: detail.from_port };
-        let to = NodePort { node: segment.to, port: detail.to_port };
-        let flow = [from, to];
-        let (previous, opposite) = (latest.get(&flow).copied(), latest.get(&[to, from]).copied());
+        let flow = TcpFlow { from: (segment.from, detail.from_port), to: (segment.to, detail.to_port) };
+        let back = TcpFlow { from: flow.to, to: flow.from };
+        let (previous, opposite) = (latest.get(&flow).copied(), latest.get(&back).copied());
         if segment.role == MessageRole::Resent {
             // A retransmission adds no text, but may deliver the lost segments that it covers.
             let first = detail.seq.unwrap_or(0);
@@ -124,9 +115,9 @@ fn reassemble_messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
                 let request =
                     if opposite > previous && !client_flows.contains(&flow) { opposite } else { None };
                 let transfer =
-                    Some(MessageTransfer { to: to.node, arrived: None, is_rejected: false, request });
+                    Some(MessageTransfer { to: segment.to, arrived: None, is_rejected: false, request });
                 let (event, level) = (segment.sent, LogLevel::Info);
-                outputs.push(NodeOutput { event, node: from.node, text: String::new(), level, transfer });
+                outputs.push(NodeOutput { event, node: segment.from, text: String::new(), level, transfer });
                 outputs.len() - 1
             }
         };
