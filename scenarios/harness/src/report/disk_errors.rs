@@ -72,18 +72,14 @@ pub(crate) fn needed_fault_lines(outcome: &RunResult) -> Vec<String> {
 /// Returns the edit with which a test's random faults lack these kinds.
 pub(super) fn edit_without(kinds: &[Kind], story_kind: StoryKind) -> Option<String> {
     match story_kind {
-        StoryKind::StoryFile => Some(format!("add to [faults]: {}", except(kinds))),
+        StoryKind::StoryFile => {
+            let names = Vec::from_iter(kinds.iter().map(|kind| format!("\"{}\"", kind.written())));
+            Some(format!("add to [faults]: `except = [{}]`", names.join(", ")))
+        }
         StoryKind::Linked | StoryKind::Executables => {
             let calls = kinds.iter().map(|kind| format!(".without(weather::Kind::{kind:?})"));
             Some(format!("add to the weather: `{}`", String::from_iter(calls)))
         }
         _ => None,
     }
-}
-
-fn except(kinds: &[Kind]) -> String {
-    format!(
-        "`except = [{}]`",
-        Vec::from_iter(kinds.iter().map(|kind| format!("\"{}\"", kind.written()))).join(", ")
-    )
 }

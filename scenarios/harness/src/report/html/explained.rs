@@ -13,7 +13,6 @@ const MAX_LEAD: u64 = 100_000;
 
 /// A *dispute* is the checker's evidence for a violated history. This type gives its operations as indices into the
 /// run's spans, whereas `evidence` numbers them as the history does.
-#[derive(Debug)]
 pub(super) struct LocatedDispute {
     /// An order that explains as many operations as possible.
     pub(super) order: Vec<usize>,

@@ -17,7 +17,7 @@ const TIMEOUT_LATENCIES: u64 = 20;
 const STALE_LATENCIES: u64 = 8;
 
 /// Where a run failed, and how that came about. Events and nodes are indices into the trace.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct TracedFailure {
     /// The event at which the run went wrong; without a violation, the last one.
     pub(super) event: usize,

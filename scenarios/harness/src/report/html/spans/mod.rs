@@ -49,7 +49,6 @@ pub(super) enum SpanEnd {
 }
 
 /// Something that lasts from one event to another, or to the end of the run.
-#[derive(Debug)]
 pub(super) struct Span {
     pub(super) kind: SpanKind,
     pub(super) outage: Option<OutageKind>,

@@ -61,7 +61,7 @@ pub(super) enum StepKind {
 }
 
 /// Something that happened, in one sentence. Events are given by index.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct ReportStep {
     pub(super) first: usize,
     pub(super) last: usize,
@@ -94,7 +94,6 @@ pub(super) struct ReportStep {
     pub(super) files: Vec<FileUse>,
 }
 
-#[derive(Debug)]
 pub(super) struct FileUse {
     pub(super) path: String,
     pub(super) is_created: bool,
