@@ -14,7 +14,7 @@ use super::access::{KeyAccess, Verb, accesses, canonical, changes};
 use super::entry::{IndexedOp, OpSpan, ReadValue, text_of};
 use super::index::{HistoryIndex, IndexedWrite, KeyHistory, NEVER};
 use super::{CheckRules, Level, ModelName, balances};
-use crate::support::printable;
+use crate::support::{cut, printable};
 
 /// The maximum number of missing writes that a message lists.
 const MAX_LISTED: usize = 8;
@@ -280,6 +280,5 @@ fn describe(
 /// Truncates and escapes text from the history, so that it fits into a one-line message.
 fn brief(text: &str) -> String {
     const LONGEST: usize = 80;
-    let rest = if text.chars().count() > LONGEST { "…" } else { "" };
-    printable(&format!("{text:.LONGEST$}{rest}").replace('\n', "\\n"))
+    printable(&cut(text, LONGEST).replace('\n', "\\n"))
 }

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use stormglass_checker::Sort;
 
+use super::terminal::cut;
+
 const MAX_ERROR_CHARS: usize = 200;
 const MAX_ERRORS_PER_SUBJECT: usize = 50;
 
@@ -78,10 +80,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 
 /// Shortens what a program has printed to a part of one line.
 pub fn excerpt(text: &str) -> String {
-    let mut characters = text.trim().chars().map(|c| if c.is_whitespace() { ' ' } else { c });
-    let mut line = String::from_iter(characters.by_ref().take(MAX_ERROR_CHARS));
-    line.extend(characters.next().map(|_| '…'));
-    line
+    cut(&text.trim().replace(char::is_whitespace, " "), MAX_ERROR_CHARS)
 }
 
 fn add_to(counts: &mut CountsBySubject, QuotedError { subject, text, mut count, .. }: QuotedError<'_>) {

@@ -63,18 +63,7 @@ pub fn print_wrapped_note(text: impl Display) {
 
 /// Escapes the invisible characters of a text from a file, except line ends, so that it cannot control the terminal.
 pub fn printable(text: &str) -> String {
-    let is_invisible = |c: char| {
-        let steers_direction = matches!(
-            c,
-            '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
-        );
-        c.is_control() && c != '\n' || steers_direction || matches!(c, '\u{2028}' | '\u{2029}')
-    };
-    let mut shown = String::with_capacity(text.len());
-    for c in text.chars() {
-        if is_invisible(c) { shown.extend(c.escape_debug()) } else { shown.push(c) }
-    }
-    shown
+    stormglass_sim::text::printable(text).replace('\t', "\\t")
 }
 
 /// Truncates a long text.
