@@ -125,10 +125,7 @@ impl SourceCoverage {
     }
 
     fn add_file(&mut self, path: String, other: SourceFile) {
-        let Some(own) = self.files.get_mut(&path) else {
-            self.files.insert(path, other);
-            return;
-        };
+        let own = self.files.entry(path).or_default();
         for (line, ran) in other.lines.0 {
             own.lines.add(line, ran);
         }
