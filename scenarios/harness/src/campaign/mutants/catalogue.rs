@@ -24,7 +24,7 @@ pub(crate) struct MutantList {
 }
 
 /// A small mistake in the code under test.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Mutant {
     pub(crate) number: u32,
     pub(crate) file: String,

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use owo_colors::OwoColorize;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use stormglass_checker::Sort;
 
 use super::{Mutant, MutantResult, TestedMutant, UnnoticedRuns};
 use crate::campaign::Schedules;
 
 /// The result of the command, as `--json` writes it.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 pub(crate) struct MutantReport {
     pub(crate) format: u32,
     /// The version of Stormglass and a hash of the program.
@@ -34,7 +34,7 @@ pub(crate) struct MutantReport {
 }
 
 /// The number of mutants with each result.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Default)]
 pub(super) struct MutantCounts {
     pub(super) noticed: usize,
     pub(super) unnoticed: usize,
@@ -245,12 +245,5 @@ pub(super) mod tests {
         let last = "src/lib.rs:14  put  never reached: 2 mutants\n\
                     10 mutants: 1 noticed, 2 not noticed, 2 never reached, 1 accepted, 4 do not compile";
         assert!(text.ends_with(last), "{text}");
-    }
-
-    #[test]
-    fn a_report_is_read_back_from_json() {
-        let json = serde_json::to_string(&report()).unwrap();
-        let again: MutantReport = serde_json::from_str(&json).unwrap();
-        assert_eq!(again.mutants, report().mutants);
     }
 }

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use stormglass_checker::Sort;
 
 use super::{Mutant, MutantResult, SavedResults, SurveyRun, UnnoticedRuns};
@@ -18,7 +18,7 @@ const MAX_SLOWDOWN: u64 = 20;
 const EXTRA_EVENTS: u64 = 100_000;
 const MIN_CPU_SECONDS: u64 = 2;
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Serialize)]
 pub(crate) struct TestedMutant {
     #[serde(flatten)]
     pub(crate) mutant: Mutant,
