@@ -19,15 +19,13 @@ use super::protocol::{COSTS, HUNG, HUNG_IN, MARK, PASSED, READY, RUN_BEGINS, TIM
 use crate::outcome::{Verdict, Violation};
 use crate::run::{Catalog, RunRequest, panic_message};
 use crate::runner::{Runner, WorkerHost};
+use crate::support::exit::INTERNAL;
 use crate::support::os::{self, cpu_time};
 use crate::support::secrets;
 use crate::support::{CommandError, Stopwatch};
 
 /// The interval at which the CPU time of the run in progress is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
-
-/// The exit code for an internal error, as in `sysexits.h`.
-const EX_SOFTWARE: i32 = 70;
 
 struct RunInProgress {
     /// The CPU time of this process at which it counts as hanging.
@@ -83,7 +81,7 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     let answer_all = move || {
         for request in queue {
             if answer(&mut lock(&own_runner), &stories, request, limits).is_err() {
-                std::process::exit(EX_SOFTWARE);
+                std::process::exit(INTERNAL.into());
             }
         }
     };
@@ -91,7 +89,7 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     for line in io::stdin().lock().lines().map_while(Result::ok) {
         let request = serde_json::from_str::<RunRequest>(&line).unwrap_or_else(|error| {
             eprintln!("stormglass: a worker received an invalid unit ({error}): {line}");
-            std::process::exit(EX_SOFTWARE)
+            std::process::exit(INTERNAL.into())
         });
         if requests.send(request).is_err() {
             break;

@@ -10,6 +10,7 @@ use stormglass_checker::Sort;
 
 use super::{Mutant, MutantResult, TestedMutant, UnnoticedRuns};
 use crate::campaign::Schedules;
+use crate::support::counted;
 
 /// The result of the command, as `--json` writes it.
 #[derive(Serialize)]
@@ -171,8 +172,7 @@ pub(crate) fn text(report: &MutantReport) -> String {
         _ = writeln!(text, "{}:{}  noticed by {story}, seed {seed}: {check}", mutant.file, mutant.line);
     }
     for (place, count) in report.unreached() {
-        let mutants = if count == 1 { "mutant" } else { "mutants" };
-        _ = writeln!(text, "{place}  never reached: {count} {mutants}");
+        _ = writeln!(text, "{place}  never reached: {}", counted(count as u64, "mutant"));
     }
     text + &report.summary()
 }

@@ -25,7 +25,7 @@ impl SavedResults {
     pub(crate) fn open(folder: &Path, options: &str) -> Result<Self, CommandError> {
         let hash = seed_of(&format!("{} {options}", build()));
         let path = folder.join(format!("mutants-{hash:013x}.state"));
-        let error = |error| CommandError::Internal(format!("{}: {error}", path.display()));
+        let error = |error| CommandError::of_file(&path, error);
         fs::create_dir_all(folder).map_err(error)?;
         refuse_link(&path).map_err(error)?;
         let text = fs::read_to_string(&path).unwrap_or_default();
@@ -50,9 +50,7 @@ impl SavedResults {
     pub(super) fn add(&mut self, mutant: u32, answer: &MutantResult) -> Result<(), CommandError> {
         let mut line = serde_json::to_vec(&(mutant, answer))?;
         line.push(b'\n');
-        self.file
-            .write_all(&line)
-            .map_err(|error| CommandError::Internal(format!("{}: {error}", self.path.display())))
+        self.file.write_all(&line).map_err(|error| CommandError::of_file(&self.path, error))
     }
 
     /// Removes the file, once the result has been printed.

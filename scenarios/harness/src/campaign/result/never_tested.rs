@@ -51,6 +51,10 @@ struct SourceRange {
 }
 
 impl UntestedItem {
+    fn new(kind: UntestedKind, name: String) -> Self {
+        Self { kind, name, story: None, reason: None, source: None }
+    }
+
     pub(crate) fn title(&self) -> String {
         let name = &self.name;
         match self.kind {
@@ -94,26 +98,16 @@ impl CampaignResult {
     /// Lists what each story has left out, then the assertions and the largest functions that no story has reached.
     pub(crate) fn never_tested(&self) -> Vec<UntestedItem> {
         let of_stories = self.stories.iter().filter(|tally| tally.runs > 0).flat_map(of_story);
-        let unreached = self.unreached.iter().map(|name| UntestedItem {
-            kind: UntestedKind::Assertion,
-            name: name.clone(),
-            story: None,
-            reason: None,
-            source: None,
-        });
+        let unreached =
+            self.unreached.iter().map(|name| UntestedItem::new(UntestedKind::Assertion, name.clone()));
         of_stories.chain(unreached).chain(self.coverage.iter().flat_map(largest_functions)).collect()
     }
 }
 
 /// Lists what the story could have exercised, but has a count of 0.
 fn of_story(tally: &StoryTally) -> Vec<UntestedItem> {
-    let item = |kind, name| UntestedItem {
-        kind,
-        name,
-        story: Some(tally.story.clone()),
-        reason: None,
-        source: None,
-    };
+    let item =
+        |kind, name| UntestedItem { story: Some(tally.story.clone()), ..UntestedItem::new(kind, name) };
     let exercised = &tally.tested.exercised;
     let mut items = Vec::new();
     for (name, values) in &exercised.settings {
@@ -154,11 +148,8 @@ fn largest_functions(coverage: &SourceCoverage) -> Vec<UntestedItem> {
     for (path, file) in &coverage.files {
         let never_ran = file.functions.iter().filter(|(_, function)| !function.ran);
         items.extend(never_ran.map(|(name, function)| UntestedItem {
-            kind: UntestedKind::Function,
-            name: format!("{name:.MAX_NAME$}"),
-            story: None,
-            reason: None,
             source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
+            ..UntestedItem::new(UntestedKind::Function, format!("{name:.MAX_NAME$}"))
         }));
     }
     items.order_by_key(|item| Reverse(item.source.as_ref().map(|source| source.lines)));

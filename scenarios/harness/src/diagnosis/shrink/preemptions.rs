@@ -78,7 +78,7 @@ impl Shrinker<'_> {
     }
 }
 
-fn without_preemptions(mut overrides: Overrides) -> Overrides {
+pub(super) fn without_preemptions(mut overrides: Overrides) -> Overrides {
     overrides.points.retain(|stream, _| !stream.starts_with("switches/"));
     overrides.calm(Overrides::SWITCHES);
     overrides

@@ -4,10 +4,11 @@
 //! locations, which would draw new stalls. So this pass turns all these streams off, and pins the stalls that it keeps.
 
 use stormglass_checker::Sort;
-use stormglass_sim::chance::{Decision, Overrides};
+use stormglass_sim::chance::Decision;
 
 use super::ddmin;
 use super::part::{RunPart, is_preemption};
+use super::preemptions::without_preemptions;
 use super::search::{PassResult, Shrinker, calm_streams_of, pin};
 
 impl Shrinker<'_> {
@@ -18,9 +19,7 @@ impl Shrinker<'_> {
         if !self.has_executables() || stalls.is_empty() || !self.overrides.redraws.is_empty() {
             return Ok(());
         }
-        let mut base = self.overrides.clone();
-        base.points.retain(|stream, _| !stream.starts_with("switches/"));
-        base.calm(Overrides::SWITCHES);
+        let base = without_preemptions(self.overrides.clone());
         // Prefer a schedule without random choices, since these would shift with each stall that is removed.
         let of_schedule =
             self.active_decisions(|decision| RunPart::of(&decision.stream) == RunPart::Schedule);

@@ -35,9 +35,7 @@ fn continuations_remove_faults_that_only_change_the_random() {
             left: 40,
             ..LocalCandidates::new(story, Recipe::of_seed("test/chaotic", seed, None))
         };
-        let Ok(shrunk) = search(&mut candidates, CandidateCost::High, &mut |_| {}) else {
-            panic!("it repeats")
-        };
+        let shrunk = search(&mut candidates, CandidateCost::High, &mut |_| {}).expect("it repeats");
         shrunk.after.faults()
     };
     let left: Vec<usize> = (0..6).map(faults).collect();

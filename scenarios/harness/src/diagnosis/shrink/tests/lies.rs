@@ -56,9 +56,8 @@ fn a_lasting_lie_is_one() {
     let mut lies = Vec::new();
     for seed in (0..30).filter(fails).take(5) {
         let mut here = LocalCandidates::new(story.clone(), recipe(seed));
-        let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
-            panic!("a run in this process cannot fail to start")
-        };
+        let shrunk = search(&mut here, CandidateCost::Low, &mut |_| ())
+            .expect("a run in this process cannot fail to start");
         assert_eq!(shrunk.after.to_string(), "one lie");
         lies.push(shrunk.before.to_string());
     }
@@ -74,9 +73,8 @@ fn a_failure_is_reduced_to_the_fewest_lies() {
     assert!((5..25).contains(&failing.len()), "{failing:?}");
     for seed in failing.into_iter().take(3) {
         let mut here = LocalCandidates::new(story.clone(), recipe(seed));
-        let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
-            panic!("a run in this process cannot fail to start")
-        };
+        let shrunk = search(&mut here, CandidateCost::Low, &mut |_| ())
+            .expect("a run in this process cannot fail to start");
         assert_eq!(check(&mut here, &shrunk), Ok(()));
         assert_eq!(shrunk.after.to_string(), "two lies");
         let outcome = here.run(&shrunk.finding.recipe.overrides).0;

@@ -74,7 +74,7 @@ impl LocalCandidates {
     /// Creates the candidates for the failure of this recipe.
     fn new(story: Story, request: impl Into<RunRequest>) -> LocalCandidates {
         let request = request.into();
-        let Ok(failure) = ShrinkGoal::of(&run::once(&story, &request, None)) else { panic!("it fails") };
+        let failure = ShrinkGoal::of(&run::once(&story, &request, None)).expect("it fails");
         LocalCandidates {
             story,
             recipe: request.recipe,
@@ -183,9 +183,8 @@ fn shrink_from(mistake: ShrinkerBug, overrides: Overrides) -> (LocalCandidates, 
     let story = Story::new("test/two_failures", "c", two_failures);
     let mut here = LocalCandidates { mistake, ..LocalCandidates::new(story, recipe()) };
     here.recipe.overrides = overrides;
-    let Ok(mut shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
-        panic!("a run in this process cannot fail to start")
-    };
+    let mut shrunk = search(&mut here, CandidateCost::Low, &mut |_| ())
+        .expect("a run in this process cannot fail to start");
     if mistake == ShrinkerBug::OmitsADecision {
         for points in shrunk.finding.recipe.overrides.points.values_mut() {
             _ = points.pop_first();
@@ -230,9 +229,7 @@ fn the_result_has_the_same_failure_and_nothing_unnecessary() {
 #[test]
 fn a_run_with_a_redraw_is_reduced_as_far() {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let Ok(failure) = ShrinkGoal::of(&run::once(&story, &recipe().request(), None)) else {
-        panic!("it fails")
-    };
+    let failure = ShrinkGoal::of(&run::once(&story, &recipe().request(), None)).expect("it fails");
     let redrawn = |salt| Overrides { redraws: vec![Redraw { after: 9, salt }], ..Overrides::default() };
     let fails = |salt: &u64| {
         let recipe = Recipe { overrides: redrawn(*salt), ..recipe() };
@@ -280,7 +277,7 @@ fn without_budget_for_the_schedule_the_environment_is_still_reduced() {
     let story = Story::new("test/needed", "c", many_choices);
     let recipe = Recipe { story: "test/needed".into(), ..recipe() };
     let mut here = LocalCandidates { left: 400, ..LocalCandidates::new(story, recipe) };
-    let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else { panic!("it runs here") };
+    let shrunk = search(&mut here, CandidateCost::Low, &mut |_| ()).expect("it runs here");
     assert_eq!(shrunk.minimal, Minimality::Operations, "{} runs", shrunk.runs);
     assert_eq!(shrunk.after.to_string(), format!("{NEEDED} choices of the schedule"));
 }

@@ -47,10 +47,10 @@ fn a_shorter_run_is_found_where_single_decisions_cannot_be_calmed() {
     let recipe = Recipe { story: "test/chaotic".into(), seed: 466, ..recipe() };
     let mut here = LocalCandidates::new(story, recipe);
     let progress = &mut |_: &_| ();
-    let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
+    let mut search = Shrinker::new(&mut here, progress).expect("it runs here");
     let (long, remaining) = (search.outcome.at_ns, search.count_removable());
     let original = search.redraw_point();
-    let Ok(()) = search.find_shorter(&original) else { panic!("one in thirty fails, of two hundred") };
+    search.find_shorter(&original).expect("one in thirty fails, of two hundred");
     assert!(
         remaining > MAX_SINGLE_DECISIONS && search.outcome.at_ns < long / 2,
         "{remaining}: {long} became {}",
@@ -90,7 +90,7 @@ fn a_run_that_was_cut_off_does_not_count_as_shorter() {
     let seed = (0..).find(|seed| ShrinkGoal::of(&ran(*seed)).is_ok()).unwrap();
     let mut here = LocalCandidates::new(story.clone(), request(seed));
     let progress = &mut |_: &_| ();
-    let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
+    let mut search = Shrinker::new(&mut here, progress).expect("it runs here");
     let original = search.redraw_point();
     assert!(search.count_removable() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
     let Shrinker { overrides, outcome, .. } = search;
@@ -104,7 +104,7 @@ fn no_shorter_run_is_sought_if_the_run_does_not_end() {
     let request = Recipe::of_seed("test/endless", 1, None).request().within_events(Some(MAX_EVENTS));
     let mut here = LocalCandidates::new(story, request);
     let progress = &mut |_: &_| ();
-    let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
+    let mut search = Shrinker::new(&mut here, progress).expect("it runs here");
     let original = search.redraw_point();
     assert!(search.count_removable() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
     assert_eq!((here.runs, here.max_events), (1, Some(MAX_EVENTS)));
