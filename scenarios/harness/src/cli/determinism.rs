@@ -8,7 +8,7 @@ use owo_colors::OwoColorize;
 
 use super::progress::Progress;
 use super::run_name::{RunName, names_run};
-use super::single_run::if_written;
+use super::single_run::read_trace;
 use super::subject::RunArgs;
 use super::trace_diff::{DifferenceReport, TracedRun, trace_diff};
 use super::{args, select};
@@ -214,7 +214,7 @@ impl DeterminismCommand {
         if outcome.lacks_isolation() {
             (_, decisions) = self.workers.one().of_program(program).record(request)?;
         }
-        let trace = if_written(&path, std::fs::read_to_string(&path))?.unwrap_or_default();
+        let trace = read_trace(&path)?.unwrap_or_default();
         Ok((path, TracedRun { trace, decisions }))
     }
 

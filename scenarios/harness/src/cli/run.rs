@@ -8,7 +8,9 @@ use stormglass_sim::Seed;
 use super::html::{FaultFreeRun, page_of, write_page};
 use super::output::output_file;
 use super::run_text::{self, Verbosity};
-use super::single_run::{OutcomeAndTrace, run_with_logs, run_with_trace, trace_to_file};
+use super::single_run::{
+    OutcomeAndTrace, replace_trace, run_with_logs, run_with_plain_trace, run_with_trace,
+};
 use super::subject::RunArgs;
 use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, RunRequest};
@@ -103,10 +105,9 @@ impl RunCommand {
         if self.html.is_some() || is_shrunk {
             return run_with_trace(request, self.limits, trace_path);
         }
-        let outcome = match trace_path {
-            Some(path) => trace_to_file(request, self.limits, path)?,
-            None => run_one(request, self.limits)?,
-        };
+        let Some(path) = trace_path else { return Ok((run_one(request, self.limits)?, None)) };
+        let (outcome, trace) = run_with_plain_trace(request, self.limits)?;
+        replace_trace(path, trace.as_deref())?;
         Ok((outcome, None))
     }
 }

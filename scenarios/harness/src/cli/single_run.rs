@@ -58,18 +58,12 @@ pub(super) fn run_with_plain_trace(request: RunRequest, limits: Limits) -> Outco
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("trace.jsonl");
     let outcome = run_one(request.traced_to(file.clone()), limits)?;
-    Ok((outcome, if_written(&file, fs::read_to_string(&file))?))
-}
-
-/// Does the same, and only writes the trace to `path`, for which `-` is stdout.
-pub(super) fn trace_to_file(request: RunRequest, limits: Limits, path: &Path) -> CommandResult<RunResult> {
-    let (outcome, trace) = run_with_plain_trace(request, limits)?;
-    replace_trace(path, trace.as_deref()).map(|()| outcome)
+    Ok((outcome, read_trace(&file)?))
 }
 
 /// Returns the content of a trace file, or `None` if the worker died before it wrote the file.
-pub(super) fn if_written<T>(file: &Path, content: io::Result<T>) -> CommandResult<Option<T>> {
-    match content {
+pub(super) fn read_trace(file: &Path) -> CommandResult<Option<String>> {
+    match fs::read_to_string(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         content => content.map(Some).map_err(|error| CommandError::of_file(file, error)),
     }
@@ -96,7 +90,7 @@ fn trace_for_report(
             file = second_file;
         }
     }
-    let trace = if_written(&file, fs::read_to_string(&file))?;
+    let trace = read_trace(&file)?;
     if let Some(path) = copy {
         replace_trace(path, trace.as_deref())?;
     }
