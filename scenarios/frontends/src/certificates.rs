@@ -56,7 +56,7 @@ fn validity_of(certificate: &[u8]) -> Option<Range<Duration>> {
 fn read_certificate(path: &Path, is_named: bool) -> Option<Vec<u8>> {
     let (mut file, mut content) = (inputs::open(path).ok()?, Vec::new());
     file.by_ref().take(16).read_to_end(&mut content).ok()?;
-    // A recording without a date has all the files from which its date was taken.
+    // An older recording has no date, but has exactly the files from which the date was computed, so all of them count.
     let is_likely =
         is_named || inputs::has_recording() || BEGINNINGS.iter().any(|it| content.starts_with(it));
     (is_likely && file.read_to_end(&mut content).is_ok()).then_some(content)
@@ -64,7 +64,8 @@ fn read_certificate(path: &Path, is_named: bool) -> Option<Vec<u8>> {
 
 /// Returns a time at which the certificates that `find` adds are valid, unless the default date is as good.
 ///
-/// A finding records only that time. The files may be keys, and no program may ever open them.
+/// A finding stores the resulting time, and not the files that `find` reads. Those may be private keys that no program
+/// of the run even opens.
 pub(crate) fn recorded_date(find: impl FnOnce(&mut Certificates)) -> Option<Duration> {
     let compute = || {
         let mut certificates = Certificates::default();

@@ -152,7 +152,7 @@ impl Applicant<'_> {
         self.wait_answering(|server, token| answer_as_new(server, self.id, token), decide).await
     }
 
-    /// Does the same with the handlers that `answer` sets, which also gets the token.
+    /// Like [`wait`](Self::wait), but `answer` installs the request handlers. It gets the server's token, as `decide` does.
     pub(crate) async fn wait_answering(
         self,
         answer: impl FnOnce(&mut Server, u64),

@@ -97,7 +97,8 @@ impl<'a> Keeper<'a> {
         self.run_with(Callers { within: Duration::ZERO, listen: |_, _| () }, server).await
     }
 
-    /// Does the same, and lets these callers object too.
+    /// Like [`run`](Self::run), but a keeper without data also listens for `callers`, and refuses to start if one of
+    /// them shows that there was an earlier keeper.
     ///
     /// # Errors
     /// As for [`run`](Self::run).
@@ -108,7 +109,8 @@ impl<'a> Keeper<'a> {
     ) -> Result<(), ServerError> {
         let applicant = self.applicant();
         let admission = match applicant.recall().await? {
-            // The directory is older than tokens, and may depend on the data of each of its peers.
+            // The directory was written before tokens existed. Its data may depend on that of any peer, so all peers
+            // are recorded as `OLDER`, and none of them may start empty.
             Some(known) if known.roster.is_empty() => {
                 let peers = (0..).zip(self.peers.unwrap_or_default()).map(|(index, _)| (index, OLDER));
                 applicant.admit(admission_of(random_u64(), peers.collect())).await?
@@ -221,7 +223,7 @@ pub fn answer(server: &mut Server, directory: &Path) {
             let Some(Record::Admitted { mut admission, has_log }) = record else { return Some(None) };
             let Some(mut consent) = consent(&admission.roster, question) else { return Some(None) };
             if let Some(index) = question.index.filter(|_| question.is_clear) {
-                // Until the log is noted, `Applicant::run` may replace the record too.
+                // Do not write the record before `Applicant::run` has noted the log in it, or the two writes could race.
                 consent.is_clear = has_log;
                 if has_log {
                     admission.roster.insert(index, question.token);

@@ -83,8 +83,8 @@ impl Default for Config {
     }
 }
 
-/// Runs a database and its mcsqueal until it fails. It never returns `Ok`. It takes an empty directory for that
-/// of a new database, which [`run_database`](crate::admission::run_database) does not.
+/// Runs a database and its mcsqueal until it fails. It never returns `Ok`. With an empty directory it starts as a new
+/// database, even if it has lost its data. [`run_database`](crate::admission::run_database) guards against that.
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.

@@ -67,8 +67,8 @@ impl Default for Config {
     }
 }
 
-/// Runs a coordinator until it fails. It never returns `Ok`. It takes an empty directory for that of a new server,
-/// which [`run_coordinator`](crate::admission::run_coordinator) does not.
+/// Runs a coordinator until it fails. It never returns `Ok`. With an empty directory it starts as a new server, even if
+/// it has lost its data. [`run_coordinator`](crate::admission::run_coordinator) guards against that.
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.

@@ -46,8 +46,8 @@ impl Default for Config {
     }
 }
 
-/// Runs the disk until it fails. It never returns `Ok`. It takes an empty directory for that of a new disk, which
-/// [`run_disk`](crate::admission::run_disk) does not.
+/// Runs the shared disk's server until it fails. It never returns `Ok`. With an empty directory it starts as a new
+/// disk, even if it has lost its data. [`run_disk`](crate::admission::run_disk) guards against that.
 ///
 /// # Errors
 /// See [`ServerError`]. The caller should start it again.

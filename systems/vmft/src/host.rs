@@ -273,7 +273,8 @@ impl Running {
         }
     }
 
-    /// Calls the shared disk. One that refuses the call may have an empty directory, and wait to learn whom to ask.
+    /// Calls the shared disk. If the disk refuses the call, this sends it the addresses of all hosts: it may have an
+    /// empty directory, and need them to ask whether it may start.
     async fn call_disk<R: Request>(&self, request: &R) -> Result<R::Reply, rpc::Error> {
         let Config { disk, hosts, .. } = &self.config;
         let reply = rpc::call(disk.as_str(), request, DETECT).await;

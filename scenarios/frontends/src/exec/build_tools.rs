@@ -252,7 +252,7 @@ fn built_folders(variables: &[String]) -> Vec<PathBuf> {
         let is_inherited = env::var_os(name).is_some_and(|own| own == value);
         match name {
             _ if is_inherited => {}
-            // It has the folder of the binaries too, also before Rust 1.94, which names them only to the compiler.
+            // This path includes the folder of the binaries. Before Rust 1.94, only the compiler gets `CARGO_BIN_EXE_*`.
             "LD_LIBRARY_PATH" => folders
                 .extend(env::split_paths(value).filter(|it| !inherited.contains(it) && !is_of_toolchain(it))),
             "OUT_DIR" => folders.push(value.into()),

@@ -20,7 +20,7 @@ const MAX_LISTED: usize = 3;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct KeptOutputs {
     pub(super) paths: Vec<PathBuf>,
-    /// It gets a folder for each seed, with the files of `paths`.
+    /// The folder on the host to which the files of `paths` are copied, in a subfolder for each seed.
     pub(super) folder: PathBuf,
     pub(super) first_seed: u64,
     /// The coverage profile that `go test` expects from its hook. It is that of the first seed.
@@ -42,8 +42,8 @@ fn target(top: &Path, file: &Path, cwd: &Path, seed: u64) -> PathBuf {
 }
 
 impl KeptOutputs {
-    /// Returns the folder for the files that a program names. Fails if too many other seeds have their files in it. The
-    /// first seed, as that of `--seed`, always has room.
+    /// Returns the folder in the private cache for the files that a program names. Fails if `MAX_SEEDS` other seeds
+    /// already have files there. The limit does not apply to the first seed, so `--seed` always works.
     fn private_folder(&self, seed: u64) -> io::Result<PathBuf> {
         let folder = cache::private_folder()?.join(self.folder.file_name().unwrap_or_default());
         let is_full = fs::read_dir(&folder).is_ok_and(|seeds| seeds.count() >= MAX_SEEDS);

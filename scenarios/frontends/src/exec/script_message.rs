@@ -1,4 +1,5 @@
-//! Collects the message of a check, a setup or a repair: what it prints itself, whatever the stream and the words.
+//! Collects the lines with which a check, a setup or a repair explains its failure. They are chosen by the process that
+//! has printed them, and not by their stream or their words.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -11,13 +12,13 @@ use stormglass_sim::process::{ChildEnd, Program, Stream, UNSUPPORTED_NOTE};
 
 use crate::output::{MAX_LINE, is_shell, without_colors};
 
-/// The number of last lines that are kept, of shells and of other programs each.
+/// How many of the last lines are kept. The limit applies separately to shells and to other programs.
 const MAX_LINES: usize = 200;
 
 /// The programs that print data when they fail.
 const COMPARISONS: [&str; 4] = ["cmp", "diff", "diff3", "sdiff"];
 
-/// How the lines begin with which a script reports tests. Each failed test is a failure of its own.
+/// The prefixes of the lines with which a script reports tests in TAP format. Each failed test is a separate failure.
 const TAP: [&str; 3] = ["ok ", "not ok ", "1.."];
 
 #[derive(Default)]
@@ -42,7 +43,7 @@ struct Writer {
 #[derive(Clone, Copy, PartialEq)]
 enum WriterKind {
     Shell,
-    /// A program that has failed, and so may be the actual check. So may one that is unknown.
+    /// A program that has failed, and so may be the actual check. An unknown writer is also treated as one.
     Check,
     /// A program that has not failed, such as `date` or `cat`.
     Helper,
@@ -50,18 +51,18 @@ enum WriterKind {
 }
 
 impl Writer {
-    /// Returns the process whose line is being read: the one that is in a call that writes.
+    /// Returns the process that is printing the current line. It is recognised by being in a system call that writes.
     fn current(world: World) -> Writer {
         let mut threads = world.printing_node().map(|node| world.threads_of(node)).unwrap_or_default();
         threads.retain(|thread| matches!(thread.call, Some("write" | "writev" | "sendfile" | "splice")));
         let kind = |name: &str| match name {
             _ if is_shell(name) || name.ends_with(".sh") => WriterKind::Shell,
             _ if COMPARISONS.contains(&name) => WriterKind::Comparison,
-            // It passes on the lines of a program whose failure the pipeline hides.
+            // `tee` may pass on the lines of a program whose failure the pipeline hides.
             "tee" => WriterKind::Check,
             _ => WriterKind::Helper,
         };
-        // The earlier stages of a pipeline may be writing too.
+        // The earlier stages of a pipeline may be writing too. The last stage has the highest pid.
         let thread = threads.iter().max_by_key(|thread| thread.pid);
         Writer {
             pid: thread.map(|thread| thread.pid),
@@ -76,7 +77,7 @@ impl Line {
         self.writer.kind == WriterKind::Shell
     }
 
-    /// Returns a hash, since a finding stores it and the line may hold a secret.
+    /// Returns a hash of the line. A finding stores this instead of the text, which may hold a secret.
     fn hash(&self, script: &str) -> String {
         format!("{:x}", seed_of(&format!("{script}\n{}", comparable_line(&self.text))))
     }
@@ -123,10 +124,11 @@ impl ScriptMessage {
         self.lines.borrow().iter().map(|line| line.hash(script)).collect()
     }
 
-    /// `is_usual` says whether the script prints the line with this hash also when it passes.
+    /// Sets the output of `symptoms` to the lines that explain the failure of `script`. `is_usual` says whether the
+    /// script also prints the line with this hash when it passes.
     pub(super) fn add_to(&self, symptoms: &mut Symptoms, script: &str, is_usual: &dyn Fn(&str) -> bool) {
         let mut lines = Vec::from(self.lines.take());
-        // The signature has the stable parts of a report of tests, or of a stack.
+        // Leave out test reports and stack traces, because the signature already has their stable parts.
         if !symptoms.report.failures.is_empty() {
             lines.retain(|line| line.is_of_shell() && !TAP.iter().any(|start| line.text.starts_with(start)));
         } else if !symptoms.origin.frames.is_empty() {
@@ -136,7 +138,8 @@ impl ScriptMessage {
         if lines.iter().any(|line| line.is_of_shell() && !is_usual(line)) {
             lines.retain(|line| matches!(line.writer.kind, WriterKind::Shell | WriterKind::Check));
         }
-        // The usual line before the first other one stays, because it says how far the script has come.
+        // Drop the lines that a passing run prints too, except the one just before the first unusual line. That one
+        // shows how far the script has come.
         let usual = lines.iter().take_while(|line| is_usual(line)).count();
         let (heading, rest) = lines[usual.saturating_sub(1)..].split_at(usual.min(1));
         let message = heading.iter().chain(rest.iter().filter(|line| !is_usual(line)));

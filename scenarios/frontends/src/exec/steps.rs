@@ -35,7 +35,7 @@ pub(super) struct Steps {
     /// Whether the disk is ext4. XFS allows more: there, a rename does not write the file's data first.
     pub(super) is_ext4: bool,
     pub(super) sweep: Option<SweepRun>,
-    /// The hashes of the lines that the scripts have printed in the survey of a sweep.
+    /// The hashes of the lines that the scripts have printed in a sweep's survey, which runs without faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) usual_lines: Vec<String>,
 }

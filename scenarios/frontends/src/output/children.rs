@@ -60,7 +60,7 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         }
         let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
         let message = origin.message.as_deref();
-        // Rust panics if it prints to a reader that has had enough, such as `head`.
+        // A Rust program panics if it prints to a pipe whose reader has exited, as `head` does.
         let has_lost_reader = message.is_some_and(|error| error.starts_with("failed printing to"));
         let has_expected_tests = !tests.is_empty() && tests.iter().all(|test| log.expects(test));
         let is_expected = message.is_some_and(|error| log.expects(error))

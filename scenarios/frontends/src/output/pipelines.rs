@@ -9,9 +9,10 @@ use super::text::is_listed;
 /// The pipelines of one start of a program. Their stages end in any order.
 #[derive(Default)]
 pub(super) struct Pipelines {
-    /// The pipe into which the reader of each pipe has written.
+    /// Maps the input pipe of each middle stage to its output pipe.
     next: BTreeMap<u64, u64>,
-    /// The pipes whose reader was a last stage, and has given the script an exit code that says something.
+    /// The input pipes of the last stages that have failed, or that test their input as `grep -q` does. The script
+    /// learns about that input from the exit code.
     examined: BTreeSet<u64>,
     /// The failed processes that no script has dealt with so far.
     failed: Vec<FailedWriter>,
@@ -19,7 +20,7 @@ pub(super) struct Pipelines {
 
 struct FailedWriter {
     pid: i32,
-    /// The latest pid at its end. A process that ran at the same time is no second try.
+    /// The latest pid that existed when this process ended. Only a process with a higher pid can be a retry of it.
     last_pid: i32,
     command_line: Option<Vec<u8>>,
     output: u64,
@@ -62,14 +63,14 @@ impl Pipelines {
     }
 }
 
-/// Returns whether the exit code of a program is a statement about its input.
+/// Returns whether the exit code of a program depends on the content of its input, as that of `grep` or `cmp` does.
 fn examines_input(child: &ChildEnd) -> bool {
     let line = String::from_utf8_lossy(child.command_line.as_deref().unwrap_or_default());
     let has_option = |short: char, long: &str| {
         let is_short = |word: &str| word.starts_with('-') && !word.starts_with("--") && word.contains(short);
         line.split('\0').any(|word| word == long || is_short(word))
     };
-    // The first argument also names the applets of BusyBox.
+    // Use the first argument as the name, because that also works for the applets of BusyBox.
     match line.split('\0').next().and_then(|path| path.rsplit('/').next()).unwrap_or_default() {
         // `grep -v` only removes noise.
         "grep" | "egrep" | "fgrep" | "rg" => !has_option('v', "--invert-match") || has_option('q', "--quiet"),

@@ -224,7 +224,7 @@ fn try_similar_runs(
         && (programs.is_none() || programs.as_ref() == stories.hashes(&finding.recipe.story));
     let baseline = |pool: &Pool| {
         let stored = stored_rate(finding, path);
-        // Whatever another build has measured, this one may not find the failure at all.
+        // A rate that another build of Stormglass has measured may not apply: this build may never find the failure.
         let is_upgraded = !finding.is_of_this_build();
         let has_recording = finding.profile().is_loaded_from_file();
         if !has_recording || is_only_upgraded || !is_upgraded && !stored.is_vague() {

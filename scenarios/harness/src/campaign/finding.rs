@@ -64,7 +64,7 @@ pub(crate) struct Attachments {
 }
 
 impl Attachments {
-    /// Reads them, and takes the hashes of private files from the cache, if it has them.
+    /// Reads the attachments of a finding. The hashes of private files come from the cache, if it has them.
     pub(crate) fn read(finding: &Path) -> Attachments {
         let mut attachments: Attachments =
             read_text(finding).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();

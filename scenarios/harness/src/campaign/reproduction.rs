@@ -47,9 +47,9 @@ impl Reproduction {
         (self.failed > 0).then(|| (-RISK.ln() / rate).ceil() as u64)
     }
 
-    /// Returns how many tries see a fixed bug return in nine of ten builds, or `None` without a rate.
+    /// Returns how many tries detect the bug with a probability of 90 % if it returns, or `None` without a rate.
     pub(crate) fn regression_tries(&self) -> Option<u64> {
-        // The sample may have been lucky, so one standard error is taken off its failures.
+        // The sample may overstate the rate, so one standard error is subtracted from its failures.
         let failed = self.failed as f64;
         let rate = (failed - failed.sqrt()).max(failed / MARGIN) / (self.tries as f64 + 2.0);
         (self.failed > 0).then(|| (std::f64::consts::LN_10 / rate).ceil() as u64)

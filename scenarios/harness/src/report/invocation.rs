@@ -33,9 +33,9 @@ fn without_cargo(program: &Path) -> String {
     if is_relative { spelled(program) } else { name_of(program) }
 }
 
-/// Spells a program that cargo has started as `cargo run`, if that is known to start the same build.
+/// Returns the command that starts `program`: `cargo run` if that is known to start the same build, or else its path.
 fn through_cargo(program: &Path, build: Option<CargoBuild>) -> String {
-    // A test is in neither folder. With another profile, as in `cargo demo`, the path is shorter than the options.
+    // Use the path for a test, and for other profiles (as in `cargo demo`), where it is shorter than cargo's options.
     let is_usual = profile_folder(program).is_some_and(|it| it.ends_with("debug") || it.ends_with("release"));
     let Some(build) = build.filter(|_| is_usual) else { return spelled(program) };
     let target = if is_example(program) { format!(" --example {}", name_of(program)) } else { String::new() };

@@ -94,7 +94,7 @@ impl FingerprintPlace {
         Some(FingerprintPlace { profile: unit.ancestors().nth(3)?.to_owned(), package, folder })
     }
 
-    /// Before that, a program is `PROFILE/deps/NAME-HASH`, and its record `PROFILE/.fingerprint/PACKAGE-HASH`.
+    /// Before Rust 1.100, a program is `PROFILE/deps/NAME-HASH`, and its record `PROFILE/.fingerprint/PACKAGE-HASH`.
     fn in_shared_folder(program: &Path) -> Option<FingerprintPlace> {
         let (_, hash) = program.file_stem()?.to_str()?.rsplit_once('-')?;
         let (profile, suffix) = (program.ancestors().nth(2)?, format!("-{hash}"));

@@ -1,4 +1,4 @@
-//! Lets a command end in order after Ctrl-C, SIGTERM or SIGHUP, which all commands treat alike.
+//! Lets a command shut down cleanly after Ctrl-C, SIGTERM or SIGHUP, which all commands treat alike.
 //!
 //! After the first signal, every pool of workers returns an error. The command writes what it has, and the
 //! process then ends by that signal, as its shell expects. For a server or a load, the signal is the usual way to end, so
@@ -46,7 +46,7 @@ static FIRST_SIGNAL_AT_MS: AtomicU64 = AtomicU64::new(u64::MAX);
 /// Whether the command has taken the first signal as the regular end of its work.
 static IS_ACCEPTED: AtomicBool = AtomicBool::new(false);
 
-/// Whether the work that a signal would end in order is over.
+/// Whether nothing is left to shut down cleanly, so that even the first signal ends the process.
 static IS_OVER: AtomicBool = AtomicBool::new(false);
 
 static CLOCK: OnceLock<Stopwatch> = OnceLock::new();
@@ -73,7 +73,7 @@ pub(crate) fn catch() -> SignalGuard {
 
 /// Ignores Ctrl-C, while it is meant for a child that shares the terminal.
 pub fn ignore_ctrl_c() -> SignalGuard {
-    // SAFETY: the value is no handler.
+    // SAFETY: `SIG_IGN` installs no handler, so no code runs when the signal arrives.
     SignalGuard(vec![unsafe { libc::signal(SIGNALS[0], libc::SIG_IGN) }])
 }
 

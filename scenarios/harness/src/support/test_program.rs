@@ -21,8 +21,8 @@ const ARGUMENT_SEPARATOR: u8 = 0x1f;
 /// The first argument of a test program that is to run a command.
 pub(crate) const KEYWORD: &str = "stormglass";
 
-/// The same as an option, which printed commands use. The test runner takes the plain word for a filter, and so passes
-/// if the build has no stories, but it rejects an unknown option.
+/// [`KEYWORD`] as an option, which printed commands use. In a build without stories, the test runner would treat the
+/// plain word as a filter and pass, whereas it rejects an unknown option.
 pub(crate) const OPTION: &str = "--stormglass";
 
 static CURRENT: OnceLock<&'static TestProgram> = OnceLock::new();
@@ -121,8 +121,8 @@ pub(crate) const CARGO: &str =
 
 /// Returns the command line that runs one test of this program, or all of them.
 ///
-/// The test runner passes if it finds no such test. Unless the `cargo_test` that builds this program is known, the line
-/// therefore names the program itself.
+/// The test runner passes if it finds no such test, so a guessed cargo command could pass by mistake. Without
+/// `cargo_test`, the command that is known to build this program, the line therefore uses the program's path.
 pub(crate) fn test_command(cargo_test: Option<String>, test: Option<&str>) -> String {
     let selection = test.map(|test| format!(" {test} --exact --include-ignored"));
     match cargo_test {

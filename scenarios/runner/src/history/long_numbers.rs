@@ -1,7 +1,7 @@
 //! Keeps every digit of the numbers in a line of JSON.
 //!
-//! `serde_json` rounds what fits neither a 64-bit integer nor a float, so that two numbers could seem equal. Its feature
-//! against that would also change the crates of users. So such a number is read as a marked string.
+//! `serde_json` rounds a number that fits neither a 64-bit integer nor a float, so two could seem equal. Its feature
+//! `arbitrary_precision` would also affect the crates of users. So such a number is read as a marked string.
 
 use serde_json::{Map, Number, Value};
 use stormglass_checker::format::edn::Value as Edn;
@@ -55,12 +55,12 @@ fn fits_64_bits(number: &str) -> bool {
     number.parse::<i64>().is_ok() || number.parse::<u64>().is_ok()
 }
 
-/// Returns the one spelling of a number's value, unless `serde_json` arrives at that too. The checker compares the text
-/// of most numbers, and programs print the same float in many ways.
+/// Returns the canonical text of a number, or `None` if `serde_json` already yields it. This is needed because the
+/// checker compares most numbers as text, and programs print the same float in many ways.
 fn respelled(number: &str) -> Option<String> {
     /// The most significant digits that a program needs to print a float.
     const FLOAT_DIGITS: usize = 17;
-    /// From here on, the checker does not take a float for the whole number that it equals.
+    /// From this magnitude on, the checker does not treat a float as equal to the integer with the same value.
     const LARGE: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
     if fits_64_bits(number) {
         return None;

@@ -71,7 +71,7 @@ pub(crate) fn name(place: &str) -> Option<String> {
     names(place, starts.iter().flatten()).into_iter().next()
 }
 
-/// Does the same for a place that a program has printed. Its package is unknown, so all files that fit must agree.
+/// Like [`name`], for a place that a program has printed. Its package is unknown, so all matching files must agree.
 pub(super) fn name_in(project: &Project, place: &str) -> Option<String> {
     let mut names = names(place, project.programs.iter().chain([&project.folder]));
     names.dedup();
@@ -118,7 +118,7 @@ fn site_in(source: &str, place: &SourcePlace<'_>) -> Option<String> {
             && expression(&tokens, *index) == text
     };
     let twins: Vec<_> = (0..tokens.len()).filter(is_twin).collect();
-    // The count keeps a new twin from taking over the name of an old one.
+    // Number identical expressions, as in `1 of 2`. With the total, a new copy cannot inherit the name of an old one.
     let rank = match twins.len() {
         1 => String::new(),
         count => format!(", {} of {count}", twins.partition_point(|index| *index <= own)),

@@ -75,8 +75,8 @@ impl FailureDetails {
         (!lines.is_empty()).then(|| Vec::from_iter(lines).join(" | "))
     }
 
-    /// Returns whether a failure with the details `later` can be this one in another build. What only one of them knows
-    /// is no difference, and an edit moves sites and replaces children.
+    /// Returns whether a failure with the details `later` can be this one in another build. A detail that only one of
+    /// them has is ignored. So are `site` and `child`, because an edit of the program may change them.
     pub(super) fn agree_with(&self, later: &Self, compares_output: bool) -> bool {
         let agree =
             |own: &Option<String>, other: &Option<String>| own.is_none() || other.is_none() || own == other;

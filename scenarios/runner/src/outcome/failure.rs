@@ -3,7 +3,7 @@
 use super::signature::id_of;
 use super::{Clue, FailureDetails, FailureSignature, Verdict, Violation, code_site};
 
-/// The most bytes of a last line in older stored failures.
+/// The length in bytes to which earlier versions cut the last line of a stored failure.
 const FORMER_LINE_LENGTH: usize = 300;
 
 /// One reason why a run does not pass. A violation with several signatures, such as a test runner's exit, is one
@@ -108,7 +108,7 @@ impl Failure {
         self
     }
 
-    /// Makes this stall stand for the stalls that it has caused, so that their findings recognise it.
+    /// Adds the signatures of the stalls that this stall has caused, so that findings of those still match it.
     pub(crate) fn in_place_of(self, effects: &[Failure]) -> Failure {
         let is_stall = |signature: &FailureSignature| matches!(signature, FailureSignature::Stall { .. });
         if !is_stall(&self.identity) {

@@ -18,7 +18,7 @@ impl Failure {
         self.with_code_by(&code_site::name)
     }
 
-    /// Adds what the project tells about the failure of one of its programs.
+    /// Adds the details that depend on the project: the failing source code, and its folder if the message names it.
     pub(super) fn within(mut self, project: &Project) -> Failure {
         let names = |folder: &&str| {
             self.identity.origin().is_some_and(|origin| {
@@ -45,7 +45,7 @@ impl Failure {
             && self.place().is_some_and(code_site::is_in_dependency)
     }
 
-    /// Returns whether the output takes the place of the signature's message. Next to a stack or a test it only adds to it.
+    /// Returns whether the output replaces the signature's message. With a stack or a failed test, it only adds to it.
     pub fn output_is_message(&self) -> bool {
         !self.details.output.is_empty()
             && matches!(&self.identity, FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. }
@@ -74,7 +74,7 @@ impl Failure {
         identity
     }
 
-    /// Adds the fault of a sweep. What is wrong with a history is told by the fate of its writes instead.
+    /// Adds the fault of a sweep, except to a violation in a history, which the fate of its writes identifies instead.
     pub(crate) fn add_fault(&mut self, fault: Option<&SweptFault>) {
         if let Some(SweptFault { kind, site }) = fault
             && self.is_of_system()
@@ -94,14 +94,14 @@ impl Failure {
                 || origin.frames.is_empty() && self.details.is_usual)
     }
 
-    /// Returns whether this is a panic within the standard library or a dependency, and the function that has called that is unknown.
+    /// Returns whether this is a panic within std or a dependency whose caller in the user's code is unknown.
     pub(crate) fn lacks_caller(&self) -> bool {
         self.violation.kind() == ViolationKind::Panic
             && self.details.code.is_none()
             && (self.is_in_dependency() || self.place().is_some_and(code_site::is_in_std))
     }
 
-    /// Says how the user can get a better id, if this one is not both narrow and stable.
+    /// Says how the user can improve the id, if other bugs may share it or unrelated edits may change it.
     pub fn advice_on_id(&self) -> Option<String> {
         if self.is_silent() && matches!(self.identity, FailureSignature::Exit { .. }) {
             return Some(

@@ -3,9 +3,9 @@
 /// How much of a message is compared.
 #[derive(Clone, Copy)]
 pub(super) struct Masking {
-    /// The number of characters. It is below the length at which lines are cut, which depends on their values.
+    /// How many characters count. It is below the limit at which lines are cut, since that cut moves with their values.
     pub(super) length: usize,
-    /// Whether the words within square and curly brackets stay, and those of temporary paths, and `ALGORITHMS`.
+    /// Whether to keep `ALGORITHMS`, and the words within square brackets, curly brackets and temporary paths.
     keeps_constants: bool,
     /// Whether a word in single quotes stays.
     keeps_names: bool,
@@ -14,10 +14,10 @@ pub(super) struct Masking {
 /// The fields in which services put the text of an error.
 const MESSAGE_FIELDS: &str = "cause description detail err errmsg error error_description error_message errormessage message msg reason title";
 
-/// Words that have a digit, and yet are no values.
+/// Names that contain a digit but are constants, so they need no masking.
 const ALGORITHMS: &str = "adler32 base32 base64 blake2 blake3 crc16 crc32 crc32c crc64 ipv4 ipv6 lz4 md5 sha1 sha224 sha256 sha384 sha512 utf-16 utf-8 utf16 utf8 x509 xxh3 xxh64";
 
-/// The words of dates, which also count with their first three letters.
+/// The words of dates. Their first three letters, such as `Jan`, match too.
 const CALENDAR: &str = "AM PM Monday Tuesday Wednesday Thursday Friday Saturday Sunday January February March April May June July August September October November December";
 
 /// Returns a line of a check as ids compare it.
@@ -35,7 +35,7 @@ impl Masking {
     pub(super) const MESSAGE: Self = Self { length: 1000, keeps_constants: false, keeps_names: false };
     /// For lines of an unknown format, such as the last ones of a client.
     pub(super) const OUTPUT: Self = Self { keeps_constants: true, ..Self::MESSAGE };
-    /// For the lines of a check, which quotes the names of files more often than random keys.
+    /// For the lines of a check, in which a word in single quotes is more often a file's name than a random key.
     pub(super) const CHECK: Self = Self { keeps_names: true, ..Self::OUTPUT };
     /// For messages that are cut off, and for the ids in older files of known failures.
     pub(super) const SHORT: Self = Self { length: 160, ..Self::MESSAGE };
@@ -96,7 +96,7 @@ impl Masking {
             let (before, quotation) = rest.split_at(at);
             let (quote, inside) = quotation.split_at(1);
             masked.push_str(before);
-            // An apostrophe opens nothing.
+            // A quote right after a letter or a digit, as in `can't`, starts no quotation.
             if masked.ends_with(char::is_alphanumeric) && !masked.ends_with(" b") {
                 masked.push_str(quote);
                 rest = inside;

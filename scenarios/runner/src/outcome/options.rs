@@ -48,8 +48,8 @@ impl RunOptions {
         !self.known.is_empty() && failure.listable_id().is_some_and(|id| self.known.contains(&id))
     }
 
-    /// Returns whether a run continues after a failure. A stored finding may list it under a former id, which does not
-    /// accept it.
+    /// Returns whether a run continues after a failure, which it does if the failure is known. A former id, which a
+    /// stored finding may list, is enough to continue, although the failure is then still not accepted as known.
     pub(crate) fn continues_after(&self, failure: &Failure) -> bool {
         self.knows(failure)
             || !self.known.is_empty()

@@ -12,7 +12,7 @@ pub struct Project {
 }
 
 impl Project {
-    /// Returns the folder, unless every path begins with it.
+    /// Returns the folder, unless it is the root, with which every absolute path begins.
     pub(super) fn folder(&self) -> Option<&str> {
         self.folder.parent().and(self.folder.to_str())
     }

@@ -248,7 +248,7 @@ impl RunResult {
     /// another bug, even if the less specific signature of `earlier` matches it.
     pub fn recurrences(&self, earlier: &Failure, tolerance: Tolerance) -> impl Iterator<Item = &Failure> {
         let is_other_bug = |failure: &Failure| {
-            // A stored failure without details cannot say which of the ids that have replaced its own it is.
+            // An older failure without details may match several newer ids, so none of those counts as another bug.
             let is_successor = earlier.is_predecessor_of(failure);
             self.rules.known.contains(&failure.id()) && failure.id() != earlier.id() && !is_successor
         };

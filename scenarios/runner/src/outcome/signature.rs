@@ -324,7 +324,7 @@ impl FailureSignature {
         self.key_with(Masking::SHORT)
     }
 
-    /// Returns the id in older files of known failures. Different bugs may share it, so it accepts none.
+    /// Returns the id in older files of known failures. Different bugs may share it, so it marks no failure as known.
     pub(super) fn former_id(&self) -> String {
         let key = self.former_key();
         let Self::Check { violation: violation @ Violation { place: Some(place), .. }, .. } = self else {

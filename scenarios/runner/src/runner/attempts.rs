@@ -81,8 +81,8 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
     }
 }
 
-/// Repeats a run to record where the futures of a possible deadlock wait, or which function has caused a panic in a library.
-/// The repetition counts if it is the same run.
+/// Repeats a run to record where the futures of a possible deadlock wait, or which function has caused a panic in a
+/// library. Returns the repetition if its digest is the same, and otherwise `first`.
 fn with_places(
     host: &mut dyn Host,
     story: &Story,

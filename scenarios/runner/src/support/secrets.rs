@@ -56,7 +56,7 @@ fn secrets() -> MutexGuard<'static, Secrets> {
 pub(crate) fn has_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let mut parts = name.split(|c: char| !c.is_ascii_alphabetic());
-    // Short words must be whole or plural, or `ping` would count.
+    // A short word must end its part of the name, perhaps with an `s`. Otherwise `ping` would match `pin`.
     let is_in = |part: &str, word: &str| {
         if word.len() > 3 { part.contains(word) } else { part.trim_end_matches('s').ends_with(word) }
     };

@@ -78,8 +78,8 @@ pub enum Mistake {
 }
 
 impl Place {
-    /// Returns the place of a log without mistakes. It has a watermark on a real disk. The stories of the systems that use
-    /// this log do not cut or delete it, so their seeds do not pay for one.
+    /// Returns the place of a log without mistakes. The log has a watermark only on a real disk. The stories of the
+    /// systems that use this log never cut or delete it, so a watermark would only slow down their runs.
     pub fn new(directory: &Path, compact_after: u64) -> Place {
         let directory = directory.to_owned();
         Place { directory, compact_after, has_watermark: !is_simulated(), mistakes: Vec::new() }
@@ -113,7 +113,7 @@ impl Place {
     pub async fn write<R: Serialize>(self, records: impl IntoIterator<Item = R>) -> Result<Log<R>, LogError> {
         let bytes = encode_file(&self.directory, "log", records)?;
         let end = Position { segment: 0, length: bytes.len() as u64 };
-        // A crash leaves either log, so the watermark must first be true of both.
+        // A crash may leave the old log or the new one, so first lower the watermark to a length that both reach.
         let lowered = match self.watermark().await? {
             Some(old) => Some(Watermark::create(&self.directory, old.min(end)).await?),
             None => None,

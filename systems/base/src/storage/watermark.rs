@@ -14,7 +14,7 @@ use stormglass_sim::fs::{self, File};
 use super::log::{LogError, io_error, replace_file};
 use super::records;
 
-/// The name does not begin with `log`, so that it is spared by whatever is done to `log*`.
+/// The watermark's file. Its name does not begin with `log`, so that a command such as `rm log*` leaves it intact.
 const FILE: &str = "stormglass-watermark";
 
 /// The end of a log. Later ends compare as greater.
@@ -31,7 +31,8 @@ impl Position {
     pub const UNREACHABLE: Position = Position { segment: u64::MAX, length: u64::MAX };
 }
 
-/// The content of [`FILE`]. This variant is format 1. Its numbers are bytes because integers have no constant length.
+/// The content of [`FILE`]. This variant is format 1. Its numbers are byte arrays, because the encoding of an integer
+/// varies in length.
 #[derive(Debug, Serialize, Deserialize)]
 enum Record {
     Synced { segment: [u8; 8], length: [u8; 8] },

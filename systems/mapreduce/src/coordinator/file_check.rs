@@ -1,5 +1,5 @@
-//! The check of a job's files, without which it is not done: every output is what its task has committed, and no input
-//! has changed since the start.
+//! Checks a job's files before the job counts as done: every output must be what its task has committed, and no input
+//! may have changed since the start.
 
 use std::future::pending;
 use std::rc::Rc;
@@ -13,10 +13,11 @@ use crate::bugs::Bug;
 use crate::message::{Answer, CheckInputs, CheckOutputs, JobId};
 use crate::store::Store;
 
-/// The pause after an error of the store, the least one between two looks at the inputs, and the first timeout.
+/// The pause after an error of the store. It is also the shortest pause between checks of the inputs, and the first
+/// timeout of a request.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The pause between two looks at the inputs is at least this many times as long as the last one took.
+/// The pause between two checks of the inputs is at least this many times as long as the last check took.
 const PAUSE_PER_LOOK: u32 = 50;
 
 /// The number of inputs in one message.
@@ -50,8 +51,8 @@ impl FileCheck<'_> {
         Ok(lost)
     }
 
-    /// Returns only when an input has changed, so that a long job does not continue in vain. A store elsewhere is asked
-    /// only at the end.
+    /// Checks the inputs periodically, and returns only if that fails, so that a long job stops soon after an input has
+    /// changed. Never returns if the store runs in another process, which is asked only at the end of the job.
     pub(super) async fn watch_inputs(&self) -> Checked {
         let StorePlace::Here(_) = self.store else { return pending().await };
         let mut took = Duration::ZERO;
@@ -79,7 +80,7 @@ impl FileCheck<'_> {
         Ok(())
     }
 
-    /// Returns the store's answer. Its errors may pass, so it gets as many attempts as a task.
+    /// Returns the store's answer. Its errors may be temporary, so it gets as many attempts as a task.
     async fn ask<T, R: Request<Reply = Answer<T>>>(
         &self,
         request: &R,

@@ -50,7 +50,8 @@ impl Coordinator {
         }
     }
 
-    /// Makes a completed reduce task idle, and the map tasks of workers that have died since all reducers were done.
+    /// Makes a completed reduce task idle, so that it is repeated. Once all reduce tasks are complete, the map tasks of
+    /// workers that die are no longer repeated. This task needs their outputs again, so they become idle too.
     fn reopen_reduce(&mut self, reduce: u32) {
         if self.reduces.is_complete() {
             let dead = self.dead.clone();

@@ -169,7 +169,7 @@ impl Coordinator {
         self.is_unchecked = true;
     }
 
-    /// Returns whether nothing is left but that check.
+    /// Returns whether only the check of inputs and outputs keeps the job from being done.
     pub fn awaits_check(&self) -> bool {
         self.is_unchecked && self.reduces.is_complete() && self.failed.is_none()
     }

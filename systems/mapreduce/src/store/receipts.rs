@@ -104,7 +104,7 @@ impl Store {
             }
             self.receipts.borrow_mut().remove(&reduce);
             for digest in committed {
-                // If it stays, and the store is restarted, the task is at worst repeated once more.
+                // An error is harmless: after a restart of the store, a leftover receipt at worst repeats the task.
                 _ = fs::remove_file(self.receipt_path(reduce, digest)).await;
             }
         }

@@ -1,4 +1,4 @@
-//! A worker's files, with checksums. These stay in memory, because no file outlives the worker's process.
+//! A worker's files, with checksums. The checksums are only kept in memory, because a restarted worker deletes its files.
 
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
@@ -89,7 +89,8 @@ impl CheckedReader {
     }
 }
 
-/// Returns whether an error of a [`CheckedReader`] shows that its file was removed, cut or changed. Other errors may pass.
+/// Returns whether an error of a [`CheckedReader`] shows that its file was removed, cut or changed. Other errors may be
+/// temporary.
 pub(super) fn is_damage(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
 }

@@ -29,7 +29,8 @@ impl InputReader {
     pub(super) async fn open(worker: &Worker, input: &Input, split: Split) -> InputReader {
         let has_copy = input.copies.contains(&worker.address);
         let is_local = worker.config.near_store || has_copy;
-        // A copy has a version of its own. About any other file that differs, the store decides.
+        // A worker's copy has a different version than the original, so it is not compared. Any other file whose
+        // version differs is read through the store, which decides whether the input has changed.
         let is_original = || {
             has_copy || input.version == 0 || real_version(&input.path).is_none_or(|now| now == input.version)
         };

@@ -181,7 +181,7 @@ async fn serve(mut config: Config<BoxedMachine>) -> Result<(), Error> {
         let error = port_error(closed.unwrap_or_else(|| io::Error::other("the port was closed")));
         errors.send(Event::Failed(error));
     });
-    // Only now, so that two servers which start together answer each other.
+    // Check only after the port is served. Otherwise two servers that start together could not answer each other.
     if let Some(own) = &admitted {
         let members = shared.raft.borrow().configuration().clone();
         wrong_directory::check_members(&config, &members, &own.roster).await?;

@@ -1,4 +1,4 @@
-//! How servers notice a directory that is whole, and yet the wrong one.
+//! Detects a data directory that is undamaged, but belongs to another cluster or is out of date.
 //!
 //! * A directory may be of another *founding*: of another cluster, or of this one after all its servers have started
 //!   empty. Its log has the same indexes and terms for other entries, so each could overwrite the other. A server
@@ -52,8 +52,8 @@ pub(super) fn serve<S>(server: &mut rpc::Server, config: &Config<S>, own: &Admis
     });
 }
 
-/// Fails if one of the `members` runs with a directory of another founding. One that is down makes this check when it
-/// starts, so the server waits for no answer longer than for a leader.
+/// Fails if one of the `members` runs with a directory of another founding. Waits for answers only for the shortest
+/// election timeout, because a member that is down makes the same check when it starts.
 pub(super) async fn check_members<S>(
     config: &Config<S>,
     members: &Configuration,

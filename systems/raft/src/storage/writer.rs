@@ -228,7 +228,7 @@ impl Segments {
         }
         if let Some(watermark) = self.watermark.as_ref().filter(|_| synced) {
             watermark.advance(self.synced_end()).await?;
-            // One more sync for each segment lets even a power loss leave the number of the newest.
+            // Sync the watermark once for each segment, so that it names the newest one even after a power loss.
             if is_new {
                 watermark.sync().await?;
             }

@@ -52,7 +52,7 @@ struct Mover {
     in_progress: RefCell<BTreeSet<(Shard, Num)>>,
     /// When the controller stopped answering, and whether that was logged.
     silent_since: Cell<Option<(Instant, bool)>>,
-    /// Whether the last answer was from another controller, which has then been logged.
+    /// Whether the last answer came from a controller other than the group's own, so that this is logged only once.
     has_met_stranger: Cell<bool>,
 }
 

@@ -14,8 +14,8 @@ use stormglass_sim::time::sleep;
 /// The function that runs a durable server with the configuration `C`, with or without asking its peers first.
 pub type RunServer<C> = fn(C) -> Pin<Box<dyn Future<Output = Result<(), ServerError>>>>;
 
-/// Restarts servers with empty disks, awaits `meanwhile`, and restarts them with the disks that they had. Claims that none of
-/// them has begun a log in `directory`.
+/// Simulates volumes that are not mounted: restarts `servers` with empty disks, and runs the future `meanwhile`. Then
+/// it fails the story if one of them has created a log in `directory`, and restarts them with their original disks.
 pub async fn without_directory(stage: &Stage, servers: &[NodeId], directory: &str, meanwhile: impl Future) {
     let world = stage.world();
     let unmount = |server: &NodeId| {
@@ -26,7 +26,7 @@ pub async fn without_directory(stage: &Stage, servers: &[NodeId], directory: &st
     };
     let unmounted: Vec<Disk> = servers.iter().map(unmount).collect();
     meanwhile.await;
-    // A server that was going to start has enough time for that.
+    // Give a server that wrongly accepts its empty disk enough time to create a log.
     sleep(Duration::from_secs(3)).await;
     for (server, own) in servers.iter().zip(unmounted) {
         let has_log = world.disk(*server, |disk| disk.metadata(Path::new(directory).join("log")).is_ok());

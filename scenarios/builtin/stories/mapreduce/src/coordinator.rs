@@ -151,7 +151,8 @@ impl Work {
         ended
     }
 
-    /// Looks at the outputs once more, because the workers have taken a while to end since they were checked.
+    /// Checks again that the outputs exist and have the right lengths. They may have changed since the job's own check,
+    /// while the workers were shutting down.
     fn confirm(&self, summary: Summary) -> Result<Summary, Error> {
         match store::incomplete_output(&self.output, self.job.reduces) {
             Ok(None) => Ok(summary),
@@ -284,8 +285,8 @@ impl Work {
         Ok(!checkpoint.is_empty())
     }
 
-    /// Removes the outputs and then the checkpoint, without which they would count as files of the user. The job gets a
-    /// new id, so workers that still run discard their results, too.
+    /// Removes the outputs and then the checkpoint. The order matters, because outputs without a checkpoint would count
+    /// as the user's files. The job gets a new id, so workers that still run discard their results, too.
     fn forget_work(&self, unfinished: &Path) -> io::Result<()> {
         self.remove_temporary_files()?;
         for reduce in 0..self.job.reduces {

@@ -1,15 +1,16 @@
-//! Recognises inputs that hold text, but not as lines of UTF-8. Reading them as such would silently miss it.
+//! Recognises inputs that are compressed or in an encoding such as UTF-16. A job that read them as lines of UTF-8 would
+//! silently miss their text.
 
 use std::path::Path;
 
-/// The number of bytes that [`refusal`] should get.
+/// How many bytes from the start of a file the caller should pass to [`refusal`], which guesses the format from them.
 pub(crate) const HEAD: u64 = 4096;
 
 const UTF_16: &str = "in UTF-16 or UTF-32; convert it to UTF-8, as with iconv";
 const ZSTD: &str = "compressed with zstd; unpack it, as with unzstd";
 const LZ4: &str = "compressed with LZ4; unpack it, as with unlz4";
 
-/// How such files begin.
+/// The first bytes of each unsupported format, with the message for the user.
 const SIGNATURES: [(&[u8], &str); 17] = [
     (b"\x1f\x8b", "compressed with gzip; unpack it, as with gunzip"),
     (b"\x1f\x9d", "compressed with compress; unpack it, as with gunzip"),
@@ -31,12 +32,13 @@ const SIGNATURES: [(&[u8], &str); 17] = [
     (b"\0\0\xfe\xff", UTF_16),
 ];
 
-/// Returns what a file with these first bytes is and what to do about it, unless it can be read as it is.
+/// Returns why a file that begins with `head` cannot be an input, and how to convert it. Returns `None` if it can be
+/// read as it is.
 pub(crate) fn refusal(path: &Path, head: &[u8]) -> Option<&'static str> {
     if let Some((_, what)) = SIGNATURES.iter().find(|(signature, _)| head.starts_with(signature)) {
         return Some(what);
     }
-    // The last character may be incomplete.
+    // `head` may end in the middle of a character, which does not make the file binary.
     let is_binary = || str::from_utf8(head).is_err_and(|error| error.error_len().is_some());
     match head {
         [b'B', b'Z', b'h', b'1'..=b'9', rest @ ..] if rest.starts_with(b"1AY&SY") => {
@@ -53,8 +55,9 @@ pub(crate) fn refusal(path: &Path, head: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Returns whether a text without a byte order mark has units of two bytes: half of them are ASCII characters, or, as in
-/// other scripts, most of its spaces and newlines are such units.
+/// Guesses whether a text without a byte order mark is UTF-16, in the byte order of `unit`. It is if at least half of
+/// its two-byte units are ASCII characters. Text in other scripts has few of those, so it also counts if most of its
+/// space and newline bytes belong to a two-byte space or newline.
 fn is_wide(head: &[u8], unit: fn([u8; 2]) -> u16) -> bool {
     let units = head.as_chunks().0.iter().map(|pair| unit(*pair));
     let is_separator = |unit: &u16| matches!(unit, 0x0a | 0x20);

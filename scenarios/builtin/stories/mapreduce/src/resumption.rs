@@ -22,9 +22,9 @@ pub(crate) const FORMAT: u32 = 2;
 /// What becomes of an unfinished job.
 pub(crate) enum Resumption {
     Continues,
-    /// It is the same job, but for this reason none of its work can be trusted.
+    /// It is the same job, but none of its work can be trusted. The string says why.
     RepeatsAll(String),
-    /// This input is not the one with which it began.
+    /// The input with this path has changed or was removed since the job began.
     InputChanged(String),
     OtherJob,
 }
@@ -36,7 +36,7 @@ struct Original {
     stamp: u64,
 }
 
-/// Compares a job with the unfinished one in a directory. If they are the same, the job gets the splits of that one.
+/// Compares `job` with the unfinished job in a directory. If they are the same, `job` takes over the earlier splits.
 pub(crate) fn compare(
     job: &mut Job,
     split: u64,
@@ -83,8 +83,8 @@ pub(crate) fn compare(
     doubt.map_or(Resumption::Continues, Resumption::RepeatsAll)
 }
 
-/// Returns a number made of a file's inode and the time of its last write, or 0 if they cannot be read. Unlike its
-/// version, the number is the same again when the file is moved back. Format 1 used it as the version.
+/// Returns a number made of a file's inode and the time of its last write, or 0 if they cannot be read. Unlike the
+/// file's version, this number does not change if the file is moved away and back. Format 1 used it as the version.
 fn stamp(path: &str) -> u64 {
     let read = || -> io::Result<u64> {
         let written =
@@ -95,8 +95,9 @@ fn stamp(path: &str) -> u64 {
     read().unwrap_or(0)
 }
 
-/// Gives a job the splits for which its checkpoint was made, and returns whether there are such. They depend on the
-/// number of workers at its first start. With the most shares no files are combined, as in earlier versions.
+/// Finds the splits for which the checkpoint was made, and sets them in `job`. Returns false if none match. The splits
+/// depend on the number of workers at the job's first start, so this tries every power of two as the number of shares.
+/// The largest number combines no files, which gives the splits of earlier versions.
 fn restore_splits(job: &mut Job, size: u64, made_for: MadeFor) -> bool {
     let mut choices: Vec<_> =
         (0..u64::BITS).map(|power| combined_splits(&job.inputs, size, 1 << power)).collect();

@@ -1,7 +1,7 @@
-//! The names under which `wc` and `indexer` travel to workers.
+//! The names by which the coordinator tells workers to run `wc` and `indexer`.
 //!
-//! Earlier versions call them by their plain names, and take only ASCII letters for words. One job must not have both
-//! meanings of a word, so processes that disagree about it refuse each other.
+//! Earlier versions send the plain names, and count only ASCII letters as parts of words. One job must not mix both
+//! definitions of a word, so the names differ, and old and new processes refuse to work together.
 
 use std::rc::Rc;
 

@@ -119,7 +119,7 @@ impl Worker {
         match ended {
             Some(Ok(())) => {
                 if !self.near {
-                    // Only the coordinator knows whether it has succeeded.
+                    // Only the coordinator knows whether the job has succeeded.
                     print_note("the job has ended");
                 }
                 Ok(0)

@@ -110,7 +110,7 @@ impl Panic {
     }
 
     fn origin(&self) -> ErrorOrigin {
-        // Only the frames depend on this guess, since stored signatures have them. The id has the place in any case.
+        // This guess affects only the frames, which must still match stored signatures. The id always uses the place.
         let is_generic = starts_with_any(&self.message, &GENERIC_PREFIXES)
             || GENERIC_ENDINGS.iter().any(|ending| self.message.ends_with(ending));
         let place =

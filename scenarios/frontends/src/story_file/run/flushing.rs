@@ -1,4 +1,4 @@
-//! Makes the programs of nodes write each line at once, so that invariants see it, and notices one that does not.
+//! Makes the programs of nodes flush each line, so that invariants see it. Also detects programs that still buffer.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,12 +12,13 @@ use crate::story_file::member::Member;
 
 const PYTHON_VARIABLE: &str = "PYTHONUNBUFFERED";
 
-/// Perl has no switch for this, but it runs whatever follows the name of a module. That also reaches a Perl that is
-/// embedded or renamed, which the simulator does not recognise.
+/// Perl has no option that turns buffering off, but it runs any code that follows the module's name in `-M`. The
+/// variable also reaches a Perl that is embedded or renamed, which the simulator does not recognise.
 const PERL_VARIABLE: &str = "PERL5OPT";
 const PERL_OPTION: &str = "-Mstrict();$|=1";
 
-/// The size of the smallest common buffer. A write of this size that ends within a line has emptied a full one.
+/// The size of the smallest common output buffer. If a write is at least this long and ends in the middle of a line,
+/// the program has probably flushed a full buffer, and still holds the rest of the line.
 const SMALLEST_BUFFER: usize = 1024;
 
 /// The number of bytes at the start of a line in a pipeline that are compared with the invariants.

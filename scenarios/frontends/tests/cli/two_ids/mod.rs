@@ -1,4 +1,4 @@
-//! Tests that a known failure hides no other bug, and that an id survives what has nothing to do with its bug.
+//! Tests that a known failure hides no other bug, and that an id stays the same after unrelated changes.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -92,7 +92,7 @@ impl KnownFailures {
         unseen.filter(|entry| self.successors(entry, tally).is_empty()).map(message).collect()
     }
 
-    /// Returns a message for each entry whose id is a former, less specific one of a failure of the tally.
+    /// Returns advice on how to update each entry that lists a failure of `tally` under an older, less specific id.
     pub(crate) fn replacements(&self, tally: &StoryTally) -> Vec<String> {
         let mut messages = Vec::new();
         for entry @ KnownFailure { place, id, story, reason, .. } in self.of_story(&tally.story) {
@@ -108,7 +108,7 @@ impl KnownFailures {
         messages
     }
 
-    /// Returns the id and the number of runs of each unlisted failure that has an entry's id as a former one.
+    /// Returns the id and the number of runs of each unlisted failure whose former ids include that of `entry`.
     fn successors(&self, entry: &KnownFailure, tally: &StoryTally) -> Vec<(String, u64)> {
         let unlisted =
             tally.failure_reports().filter(|report| self.entry(report.failure, &tally.story).is_none());

@@ -287,7 +287,7 @@ pub(crate) fn verify_kept(
         record.conclude(&status, &baseline);
         return Ok(status);
     };
-    // Without a rate, the user has chosen n. If n runs miss a bug with a probability of 1 %, half as many do with 10 %.
+    // Without a rate, use half of the runs that the user chose. If all miss a bug 1 % of the time, half miss it 10 %.
     let goal = baseline.regression_tries().unwrap_or(passed_before.div_ceil(2)).max(MIN_REGRESSION_RUNS);
     let (count, passed) = record.progress(&baseline);
     let mut runs = VerificationRuns { count, passed, ..VerificationRuns::default() };
@@ -299,7 +299,7 @@ pub(crate) fn verify_kept(
     })?;
     let passed = runs.passed;
     if !runs.has_failed() && passed < goal {
-        // Only now is the record changed, so that a test which passes leaves the files of a project as they are.
+        // Save the record only in this case, so that a passing test does not modify the project's files.
         record.save_progress(runs.count, passed, &baseline);
         return Ok(FixStatus::Undecided { passed, needed: Some(goal) });
     }

@@ -152,7 +152,7 @@ fn check_all(call: &CheckCall, mut progress: CheckProgress, host: TestHost<'_>) 
 fn failure_message(outcome: &RunResult) -> String {
     let cargo = CargoBuild::of_this_program().map(|build| format!("{CARGO} test{}", build.all_options()));
     let thread = std::thread::current();
-    // The name of another thread than a test's, such as `main` or `tokio-rt-worker`, would select no test.
+    // Only a test's thread is named after the test. A name such as `main` or `tokio-rt-worker` would select none.
     let command =
         test_command(cargo, thread.name().filter(|name| *name != "main" && !name.contains([' ', '-'])));
     let witness = printable(&outcome.violation().map(witness).unwrap_or_default().join("\n  "));

@@ -87,7 +87,7 @@ impl StoryTest {
             }
             Err(StdoutClosed) => "the test could not run: a pipe was closed".to_owned(),
         };
-        // A panic would make a `#[should_panic]` test pass, so that one fails by returning.
+        // A panic would make a `#[should_panic]` test pass, so such a test has to return normally in order to fail.
         assert!(self.should_panic, "{}", inert(&message));
         print_note(format!("{message}\n`#[should_panic]` needs a violation, and none was found"));
     }

@@ -43,7 +43,7 @@ pub(crate) fn failure_of(finding: &Finding, properties: &BTreeMap<String, Tally>
     }
     failure.details.name = match finding.kind {
         FindingKind::Refused => message.lines().next().map(without_folders),
-        // A name is a constant, so its numbers count, and so does what follows a colon in it.
+        // A property's name is constant, so the id keeps all of it, including numbers and any text after a colon.
         FindingKind::Always => {
             let name = properties.keys().rfind(|name| message.starts_with(*name));
             name.filter(|name| !failure.key().contains(*name)).cloned()

@@ -132,7 +132,7 @@ pub struct ChildExit {
     pub has_failed_tests: bool,
     /// Its process id.
     pub pid: i32,
-    /// That of its parent.
+    /// The process id of its parent.
     pub parent_pid: i32,
 }
 

@@ -1,7 +1,7 @@
-//! Declares the values in the private files that runs have read as secrets.
+//! Declares as secrets the values in the private files that runs have read.
 //!
-//! A fork may have opened a file whose values its worker sends and the command prints. So each process learns of the files
-//! from the journal.
+//! One process may open a file, and another print its values: they pass from a fork through its worker to the command.
+//! So each process finds the files in the shared journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -73,7 +73,7 @@ impl DeclaredFiles {
 struct ValueLabels {
     /// The file's path within the project, so that it is the same in every checkout.
     file: String,
-    /// The number of each wording that a name has, in the order of the file.
+    /// For each name, numbers its distinct texts (without their variable parts) in the order of the file.
     wordings: BTreeMap<String, BTreeMap<String, usize>>,
 }
 

@@ -1,7 +1,7 @@
 //! Decides which recorded inputs are stored next to a finding, where they are committed or uploaded.
 //!
-//! This file lists what may be shared: what git tracks, compiled programs, installed libraries and the files of the system.
-//! Everything else is private, so a kind of file that the list has overlooked costs a replay, and not a secret.
+//! This file lists what may be shared: what git tracks, compiled programs, installed libraries and system files.
+//! Everything else is private. So if the list lacks a kind of file, a replay elsewhere may fail, but no secret leaks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -139,9 +139,9 @@ impl Privacy {
         suspects.into_iter().filter(|query| !is_public(&query.name)).cloned().collect()
     }
 
-    /// Returns whether a file is one of a library or of the system that all users can see and read.
+    /// Returns whether a file belongs to an installed library or the system, is not hidden, and is readable by all.
     fn is_installed(&self, path: &Path) -> bool {
-        // A project may lie in `/usr/share/app`, or have a folder `bin`. Only a package manager installs into it.
+        // A project may lie in `/usr/share/app`, or have a folder `bin`. So within it, only folders of packages count.
         let project = self.projects.iter().filter(|top| path.starts_with(top)).min();
         let top = path.ancestors().find(|folder| match project {
             Some(project) => folder.starts_with(project) && has_packages(folder),

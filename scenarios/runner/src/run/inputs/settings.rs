@@ -1,7 +1,7 @@
 //! Finds the values in a private file, so that they can be masked.
 //!
-//! One tolerant reader serves `.env`, INI, TOML, YAML, XML and the formats of servers, since a value too many only
-//! masks more. All values count in a file of settings. In other text, such as a script, only passwords do.
+//! One tolerant parser reads `.env`, INI, TOML, YAML, XML and the formats of servers, since a false match only masks
+//! more text. All values count in a file of settings. In other text, such as a script, only passwords do.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::support::secrets::{has_secret_name, is_password_name, url_passwords};
 /// The parts between dots that mark the name of a file of settings.
 const SETTINGS: &str = "cfg cnf conf config env envrc hcl ini json netrc properties tfvars toml xml yaml yml";
 
-/// The extensions of code, which may have such a part too, as `config.py` does.
+/// The extensions of source code. Such a file is no file of settings, even with a name like `config.py`.
 const CODE: &str = "c cc cjs cpp go h java js mjs php pl py rb rs sh ts";
 
 /// The extensions of files that hold nothing but secrets, if their names say so.
@@ -108,7 +108,7 @@ fn take_quoted<'a>(quotation: &'a str, texts: &mut Vec<String>) -> &'a str {
     let is_end = |at: &usize| quote == "'" || !inner[..*at].ends_with('\\');
     let end = inner.match_indices(quote).map(|(at, _)| at).find(is_end).unwrap_or(inner.len());
     texts.push(inner[..end].to_owned());
-    // Whether escapes count depends on the reader.
+    // Some programs interpret escapes and others do not, so both forms are masked.
     texts.extend(serde_json::from_str::<String>(&format!("\"{}\"", &inner[..end])));
     inner.get(end + 1..).unwrap_or_default()
 }

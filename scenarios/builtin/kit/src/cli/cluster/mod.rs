@@ -111,7 +111,8 @@ impl Cluster {
         self.kill_every.unwrap_or(Duration::from_secs(2))
     }
 
-    /// Starts the servers, and runs the job or the load. Returns `None` after a signal, unless that only ended the load.
+    /// Starts the servers, and runs the job or the load. Returns `None` if a signal ends the run, except during the
+    /// load, whose history is then still checked.
     async fn run(
         &self,
         deployment: Deployment,
@@ -296,7 +297,7 @@ impl Cluster {
     }
 }
 
-/// Starts a server without its directory, and again with it if it refuses that.
+/// Starts a server without its directory. If the server refuses to start, restores the directory and starts it again.
 async fn restart_unmounted(processes: &mut Processes, server: Server) -> Result<(), CommandError> {
     let data = processes.directory.join(&server.name);
     let unmounted = data.with_extension("unmounted");

@@ -39,7 +39,8 @@ impl Cluster {
         Cluster::running(stage, min..=5, master::run, server::run)
     }
 
-    /// Does the same with a number of servers from `counts`, and processes that these functions run.
+    /// Like [`new`](Cluster::new), but draws the number of servers from `counts`. The nodes run `run_master` and
+    /// `run_server`, so a story can choose the variants that check for a lost directory.
     pub(super) fn running(
         stage: &Stage,
         counts: RangeInclusive<u64>,

@@ -1,5 +1,5 @@
-//! A user removes or changes a file of a running job. The job repeats the task of an output or an intermediate file,
-//! and stops with the name of an input.
+//! A user removes or changes a file of a running job. If it is an output or an intermediate file, the job must repeat
+//! the task that wrote it. If it is an input, the job must stop and name it.
 
 use std::cell::Cell;
 use std::io;
@@ -57,8 +57,8 @@ async fn run(stage: Stage) {
 }
 
 impl Cluster {
-    /// Replaces `input` now, or damages another file once it exists. Nothing happens after the last task, because no job
-    /// can notice what follows its last look at a file.
+    /// Replaces `input` now, or damages an output or an intermediate file once it exists. Does nothing after the last
+    /// task has completed, because no job can notice a change that follows its final check.
     pub(super) fn cause(&self, accident: Accident, input: &File) {
         if !self.stage.fault_enabled("accident") {
             return;
@@ -126,7 +126,8 @@ impl Cluster {
         });
     }
 
-    /// Gives all copies of an input other words, and perhaps more. A shorter input is the subject of `input_shrinks`.
+    /// Replaces every copy of an input by different content that is at least as long. The story `input_shrinks` tests a
+    /// shorter input.
     fn replace_input(&self, (path, content): &File) {
         let world = self.stage.world();
         let mut replacement = content.to_ascii_uppercase();
@@ -157,7 +158,7 @@ impl Damage {
             Damage::Removed => disk.remove_file(path, &mut Calm),
             Damage::Emptied => disk.set_len(handle, 0, &mut Calm),
             Damage::Cut => disk.set_len(handle, last, &mut Calm),
-            // The last byte is no length, so a sorted run can still be read.
+            // The last byte is never part of a length field, so a file of sorted records can still be parsed.
             Damage::Overwritten => disk.write_all_at(handle, b"?", last, &mut Calm),
         };
         disk.close(handle);

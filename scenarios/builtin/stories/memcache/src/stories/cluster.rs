@@ -111,7 +111,8 @@ impl Cluster {
         Cluster::running(stage, layout, database::run)
     }
 
-    /// Does the same with databases that this function runs.
+    /// Like [`new`](Cluster::new), but the databases run `run_database`, so a story can choose the variant that checks
+    /// for a lost directory.
     pub(super) fn running(
         stage: &Stage,
         layout: Layout,

@@ -28,7 +28,7 @@ async fn run(stage: Stage) {
     _ = cluster.web_server(0, 0).put("a", "first").await;
     cluster.work(2, 3, 10, Duration::from_millis(20));
     stage.clients_finish(Duration::from_secs(60)).await;
-    // No cache that has met the master or has had a row is left.
+    // Restart all caches, so that they forget the master and their rows. Only its reminders can tell them of it now.
     for cache in &cluster.caches {
         world.crash(*cache);
         world.restart(*cache);

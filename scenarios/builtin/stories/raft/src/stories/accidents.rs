@@ -19,7 +19,7 @@ type Segments = BTreeMap<PathBuf, Vec<u8>>;
 /// A kind of mistake.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mistake {
-    /// All segments are emptied, as logs are on a full disk.
+    /// All segments are emptied, as by an operator who truncates log files to free disk space.
     Emptied,
     /// The newest segment is cut at any length.
     Cut,
@@ -29,7 +29,8 @@ pub enum Mistake {
     Restored,
 }
 
-/// One mistake, at a restart of one server of a cluster. A second could leave no majority to replace the servers.
+/// Damages the log of one server of a cluster, once, at a restart. With a second damaged server, the cluster might lack
+/// the majority that it needs to replace them.
 pub struct Accident {
     stage: Stage,
     mistake: Mistake,
@@ -38,7 +39,8 @@ pub struct Accident {
 }
 
 impl Accident {
-    /// Plans an accident, which the crashes of the storm then give an occasion.
+    /// Plans an accident. It causes no restart itself, and so happens only if a server starts, as after a crash in the
+    /// storm.
     pub fn new(stage: &Stage, mistake: Mistake) -> Accident {
         Accident { stage: stage.clone(), mistake, victim: Cell::new(None), backups: RefCell::default() }
     }
@@ -54,8 +56,8 @@ impl Accident {
         let directory = Path::new("/").join(&config.storage.directory);
         let Ok(before) = world.disk(node, |disk| segments(disk, &directory)) else { return };
         let backup = self.backups.borrow_mut().insert(id, before.clone());
-        // A power loss leaves the watermark anywhere in the newest segment, and a later cut cannot be noticed. One that
-        // is not durable was written since.
+        // After a power loss the watermark may lag anywhere in the newest segment, so the server could not notice a
+        // cut. A watermark that is not yet durable was written after the last power loss, and is therefore exact.
         let watermark = world.disk(node, |disk| disk.is_durable(directory.join("stormglass-watermark")));
         let Ok(is_stale) = watermark else { return };
         let draw = world.stream("accident");
@@ -71,7 +73,7 @@ impl Accident {
         _ = world.disk(node, |disk| replace(disk, &before, &after));
     }
 
-    /// Returns the segments after the mistake, or `None` if this start gives no occasion for it.
+    /// Returns the segments after the mistake, or `None` if the mistake is impossible or undetectable at this start.
     fn damage(
         &self,
         mut log: Segments,
@@ -106,7 +108,8 @@ fn replace(disk: &mut Disk, before: &Segments, after: &Segments) -> io::Result<(
     }
     for (path, content) in after {
         let file = disk.open(path, OpenOptions::new().write(true).create(true), &mut Calm)?;
-        // Bytes that stay are not written again, since a power loss could then take them from a server that has started.
+        // Do not rewrite unchanged bytes. They would be unsynced again, and a power loss could destroy them after the
+        // server has started.
         let is_prefix = before.get(path).is_some_and(|old| old.starts_with(content));
         let written = if is_prefix { Ok(()) } else { disk.write_all_at(file, content, 0, &mut Calm) };
         let result = written.and_then(|()| disk.set_len(file, content.len() as u64, &mut Calm));

@@ -1,4 +1,4 @@
-//! An operator who does what a server asks for when it refuses to start without its state, or with a part of it.
+//! Simulates an operator who replaces a server when it refuses to start because it has lost all or part of its state.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ pub struct Replacements {
 }
 
 impl Replacements {
-    /// Returns an operator who may also cause an accident.
+    /// Creates the operator. With an `accident`, the operator may also damage one server's log before that server starts.
     pub fn new(accident: Option<Accident>) -> Replacements {
         Replacements { accident: accident.map(Rc::new), ..Replacements::default() }
     }

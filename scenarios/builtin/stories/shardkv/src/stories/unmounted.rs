@@ -21,7 +21,7 @@ use super::plan::Plan;
 /// The time after which the operator mounts the volume, unless the empty controller has stopped by then.
 pub(super) const MOUNTED_AFTER: Duration = Duration::from_millis(1500);
 
-/// Runs a controller with an empty directory, once. Clones share that.
+/// Starts the controller with an empty directory, at most once in a run. Clones share the flag that it has happened.
 #[derive(Clone)]
 pub(super) struct Unmounted {
     stage: Stage,
@@ -36,7 +36,8 @@ impl Unmounted {
         Unmounted { stage, plan, controller, has_happened: Rc::default() }
     }
 
-    /// Runs the controller's server, after an empty one if the accident happens at this start.
+    /// Runs the controller's server. If the volume is missing at this start, first runs it with an empty directory for
+    /// up to [`MOUNTED_AFTER`].
     pub(super) async fn run(self, server: Config<ControllerMachine>) -> Result<(), raft::server::Error> {
         // A group that has never had a configuration cannot tell which controller is its own.
         let all_follow = |ghost: &Ghost| self.plan.groups.iter().all(|gid| ghost.adopted(*gid) > 0);
@@ -59,13 +60,14 @@ impl Unmounted {
         raft::server::run(server).await
     }
 
-    /// The observer does not see this controller, so a group that follows it adopts configurations that do not exist.
+    /// Returns the configuration of a controller with an empty directory. Its probe is disabled, so if a group follows
+    /// it, the observer sees that group adopt configurations that do not exist.
     fn without_directory(&self, server: &Config<ControllerMachine>) -> Config<ControllerMachine> {
         let controller = ControllerConfig { probe: Probe::disabled(), ..self.controller.clone() };
         let mut empty = controller.server(server.protocol.clone(), server.peers.clone());
         empty.storage.directory = "unmounted".into();
         let serve = empty.serve.clone();
-        // The story's other operators expect that the changes which they order last.
+        // Ignore the story's other operators. They expect their changes to persist, and this directory is discarded.
         empty.serve = Rc::new(move |port, door| {
             serve(port, door);
             port.on_maybe(|_, _: ChangeConfig| async { None });

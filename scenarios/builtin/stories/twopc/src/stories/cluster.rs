@@ -38,7 +38,8 @@ impl Cluster {
         Cluster::running(stage, coordinator::run, participant::run)
     }
 
-    /// Does the same with servers that these functions run.
+    /// Like [`new`](Cluster::new), but the nodes run `run_coordinator` and `run_participant`, so a story can choose the
+    /// variants that check for a lost directory.
     pub(super) fn running(
         stage: &Stage,
         run_coordinator: RunServer<coordinator::Config>,

@@ -24,7 +24,7 @@ async fn run(stage: Stage) {
     let (world, cluster) = (stage.world(), Cluster::running(&stage, run_coordinator, run_participant));
     let (stream, servers) = (world.stream("losses"), cluster.servers());
     let any = || servers[stream.below(servers.len() as u64) as usize];
-    // The servers are interrupted while they meet.
+    // Restart servers during their first start, while they introduce themselves to each other.
     for _ in 0..stream.below(6) {
         sleep(about(stream, Duration::from_millis(30))).await;
         let server = any();
@@ -39,7 +39,7 @@ async fn run(stage: Stage) {
     }
     sleep(about(stream, Duration::from_millis(20))).await;
 
-    // One server that keeps its directory is enough to keep all others out.
+    // As long as one server keeps its directory, all those that have lost theirs must refuse to start.
     let (kept, one) = (any(), any());
     let is_lost = |server: &_| *server == one || (*server != kept && stream.below(2) == 0);
     let (lost, others): (Vec<_>, Vec<_>) = servers.iter().copied().partition(is_lost);

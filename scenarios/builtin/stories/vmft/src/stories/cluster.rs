@@ -64,7 +64,8 @@ impl Cluster {
         Cluster::running(stage, piece, work, disk::run)
     }
 
-    /// Does the same with a disk that this function runs.
+    /// Like [`with_pieces`](Cluster::with_pieces), but the shared disk runs `run_disk`, so a story can choose the
+    /// variant that checks for a lost directory.
     pub(super) fn running(
         stage: &Stage,
         piece: usize,

@@ -161,7 +161,7 @@ impl RunEvidence {
         self.state.borrow_mut().collected.facts.swept_fault.get_or_insert(fault);
     }
 
-    /// Marks the failures of a sweep's survey, so that the id of a failure after a fault never accepts them.
+    /// Gives later failures the fault `none`, so that a known failure after a fault cannot hide one without a fault.
     pub fn note_survey(&self) {
         self.note_swept_fault(crate::outcome::SweptFault { kind: "none".into(), site: None });
     }
