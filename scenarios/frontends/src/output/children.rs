@@ -69,8 +69,8 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         let is_of_shell = child.parent.as_deref().is_some_and(super::is_shell);
         // Only a defect, or the wrapper that passes it on, can fail the run. Other failures need no look at the script.
         has_seen_defect.update(|earlier| earlier || is_defect);
-        let is_handled = pipelines.borrow().is_examined(child.plumbing.output)
-            || has_seen_defect.get() && child.plumbing.is_stage && super::pipefail::is_tested(&log, child);
+        let is_handled = pipelines.borrow().is_examined(child.plumbing.output);
+        let is_tested = has_seen_defect.get() && child.plumbing.is_stage && super::pipefail::is_tested(&log, child);
         log.child_ended(ChildExit {
             name,
             exit: child.exit,
@@ -80,6 +80,7 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
             is_of_shell,
             is_stage: child.plumbing.is_stage,
             is_handled,
+            is_tested,
             has_failed_tests: !tests.is_empty(),
             pid: child.pid,
             parent_pid: child.parent_pid,

@@ -31,9 +31,9 @@ fn the_schema_is_up_to_date() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut types = Types::default();
     types.read(&root.join("src/story_file"));
-    types.read(&root.join("../harness/src/support/fault_table.rs"));
-    types.read(&root.join("../harness/src/workloads/values.rs"));
-    types.read(&root.join("../harness/src/workloads/store.rs"));
+    types.read(&root.join("../runner/src/support/fault_table.rs"));
+    types.read(&root.join("../runner/src/workloads/values.rs"));
+    types.read(&root.join("../runner/src/workloads/store.rs"));
     types.read(&root.join("../../sim/src/model/disk/file_system.rs"));
     let mut schema = types.define("File");
     schema["properties"]["check"]["properties"] = check_options();

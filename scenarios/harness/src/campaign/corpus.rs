@@ -121,7 +121,10 @@ impl Corpus {
             // A bug that is listed as open needs no proof of a fix.
             let is_listed = |failure: &&Failure| known.entry(failure, &finding.recipe.story).is_some();
             let is_open = self.has_open_bugs && finding.failures().iter().all(is_listed);
-            if !recurs && (may_be_stale(finding) || unexplained.is_some()) {
+            // A run that has reached a limit of CPU time or memory may stay below it by chance.
+            let is_unrepeatable =
+                finding.is_of_system_failure() && finding.expected.as_ref().is_some_and(RunResult::is_cut_short);
+            if !recurs && (may_be_stale(finding) || is_unrepeatable || unexplained.is_some()) {
                 if is_open && lacks_rate(finding, path) && unexplained.is_none() {
                     self.skip(path, "its similar runs, since it is listed as known and has no failure rate");
                 } else {

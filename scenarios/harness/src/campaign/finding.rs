@@ -184,7 +184,9 @@ impl SavedRun {
         let is_same_event =
             expected.digest.is_some() && (expected.at_ns, expected.events) == (outcome.at_ns, outcome.events);
         let is_identified_by_claim = matches!(expected.identities()[..], [FailureSignature::Check { .. }]);
-        let is_reworded = is_identified_by_claim && stored.oracle == now.oracle && is_same_event;
+        // If the finding's own failure is fixed, another one of the same run comes first.
+        let is_other = expected.failures.iter().skip(1).any(|other| other.violation.claim == now.claim);
+        let is_reworded = is_identified_by_claim && stored.oracle == now.oracle && is_same_event && !is_other;
         self.recurs_in(outcome, Tolerance::OtherBuild) || is_reworded
     }
 

@@ -263,7 +263,9 @@ impl ShrinkCommand {
             return Ok(ids);
         }
         let Some(finding) = subject.finding().filter(|it| it.is_of_system_failure()) else {
-            return Ok(Vec::new());
+            // A finding of a limit must not turn into one of another failure of its run.
+            let has_others = |it: &&SavedRun| it.expected.as_ref().is_some_and(|run| run.verdict.is_failure());
+            return Ok(subject.finding().filter(has_others).map_or_else(Vec::new, SavedRun::ids));
         };
         let saved = finding.failures();
         // With the same build and inputs the saved ids are still valid. Otherwise a new run must supply them.

@@ -4,7 +4,7 @@
 //! lengthen the build of every test, and matching brackets is enough here.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::{env, fs};
 
@@ -89,20 +89,29 @@ fn names<'a>(place: &str, starts: impl Iterator<Item = &'a PathBuf>) -> Vec<Stri
     };
     let file =
         if is_script { parsed.file.rsplit('/').next().unwrap_or_default() } else { portable(parsed.file) };
-    // A node has the scripts of its project in a folder such as `/story` or `/app`.
-    let in_project = parsed.file.strip_prefix('/').and_then(|it| it.split_once('/')).filter(|_| is_script);
-    let files = [parsed.file, in_project.map_or(parsed.file, |(_, file)| file)];
-    let folders = starts.filter(|start| start.is_absolute()).flat_map(|start| start.ancestors());
+    let starts = starts.filter(|start| start.is_absolute());
+    let mut paths: Vec<_> = if is_script {
+        starts.filter_map(|start| find_script(start, parsed.file)).collect()
+    } else {
+        starts.flat_map(|start| start.ancestors()).map(|folder| folder.join(parsed.file)).collect()
+    };
     let mut seen = BTreeSet::new();
-    let paths = folders
-        .flat_map(|folder| files.map(|file| folder.join(file)))
-        .filter(|path| seen.insert(path.clone()));
+    paths.retain(|path| seen.insert(path.clone()));
     let site_in = if is_script { call_in_script } else { site_in };
     guard::unguarded(|| {
-        let sources = paths.filter(|path| path.is_file()).filter_map(|path| fs::read_to_string(path).ok());
+        let files = paths.iter().filter(|path| path.is_file());
+        let sources = files.filter_map(|path| fs::read_to_string(path).ok());
         let sites = sources.filter_map(|source| site_in(&source, &parsed));
         sites.map(|site| format!("{file}: {site}")).collect()
     })
+}
+
+/// Finds a script below `folder`. A node has the project's scripts in a folder such as `/usr/src/app`.
+fn find_script(folder: &Path, file: &str) -> Option<PathBuf> {
+    let ends = std::iter::successors(Some(file), |path| Some(path.split_once('/')?.1));
+    let is_below = |end: &&str| !end.starts_with('/') && !end.contains("..");
+    let mut paths = ends.filter(is_below).map(|end| folder.join(end));
+    guard::unguarded(|| paths.find(|path| path.is_file()))
 }
 
 /// Returns `None` if no token begins at the place, since the text is then not the one that was compiled.
@@ -343,6 +352,20 @@ mod tests {
         assert_eq!(call(6, 3).unwrap(), "`eq(2);` at column 1, 1 of 1");
         assert_eq!(call(8, 5).unwrap(), "`eq(1);` at column 1, 2 of 2");
         assert_eq!(call(99, 1), None);
+    }
+
+    #[test]
+    fn a_script_is_found_only_below_the_project() {
+        let outer = tempfile::tempdir().unwrap();
+        let project = outer.path().join("project");
+        fs::create_dir_all(project.join("test")).unwrap();
+        for file in ["project/test/a.js", "other.js"] {
+            fs::write(outer.path().join(file), "").unwrap();
+        }
+        assert_eq!(find_script(&project, "/usr/src/app/test/a.js"), Some(project.join("test/a.js")));
+        for outside in ["/app/other.js", "../other.js", outer.path().join("other.js").to_str().unwrap()] {
+            assert_eq!(find_script(&project, outside), None);
+        }
     }
 
     #[test]

@@ -6,6 +6,17 @@ use stormglass_sim::process::Exit;
 
 use super::signature::{ErrorOrigin, FailureSignature, id_of};
 use super::{Failure, Project, comparable_line};
+use crate::support::secrets;
+
+/// Returns the arguments of a command without secrets, and without the values that differ between runs.
+fn comparable_arguments(arguments: &str) -> String {
+    // The shell has removed its own quotes, so the rest belong to a pattern, as in `grep -q '"index"'`.
+    let arguments = secrets::mask(arguments).replace('"', " ");
+    // The digits of `check1.py` are no value.
+    let is_script = |word: &&str| [".py", ".sh", ".js", ".pl", ".rb"].iter().any(|end| word.ends_with(end));
+    let scripts = arguments.split(' ').filter(is_script).filter_map(|path| path.rsplit('/').next());
+    comparable_line(&arguments) + &String::from_iter(scripts)
+}
 
 /// One failure of a test. Each failed assertion of the test is a separate failure.
 #[derive(Clone, Debug, Default)]
@@ -139,7 +150,7 @@ impl Symptoms {
             let is_plain_exit = matches!(&failure.identity, FailureSignature::Exit { origin, .. } if origin.frames.is_empty());
             let (names, arguments): (Vec<_>, Vec<_>) = (children.iter())
                 .filter(|child| failure.is_silent() || is_plain_exit && child.follows_output)
-                .map(|child| (child.name.as_str(), comparable_line(&project.relative(&child.arguments))))
+                .map(|child| (child.name.as_str(), comparable_arguments(&project.relative(&child.arguments))))
                 .unzip();
             if !names.is_empty() {
                 failure.details.child = Some(names.join(", "));
@@ -189,4 +200,11 @@ impl FailedTest {
         let FailedTest { name, has_exact_name, assertion, cause, .. } = self;
         FailureSignature::Test { role: role.to_owned(), name, has_exact_name, assertion, cause }
     }
+}
+
+#[test]
+fn patterns_and_scripts_tell_commands_apart_but_values_do_not() {
+    let differ = |first, second| comparable_arguments(first) != comparable_arguments(second);
+    assert!(differ(r#"-q "index" f"#, r#"-q "journal" f"#) && differ("check1.py", "check2.py"));
+    assert!(!differ("-q 4711 f", "-q 815 f"));
 }

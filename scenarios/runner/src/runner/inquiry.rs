@@ -195,6 +195,7 @@ impl<H: Host> Inquiry<'_, H> {
         if self.has_unexamined_errors {
             merged.lacks(MissingEvidence::UnexaminedErrors);
         }
+        merged.put_first(&self.request.recipe.focus);
         let RunResult { failures, gaps, tested, costs, .. } = merged;
         let mut all = self.executions;
         let controls = all[0].0.result.controls.clone();

@@ -60,6 +60,7 @@ impl<H: Host> Runner<H> {
         if first.result.examination.needs_inquiry(first.result.verdict) {
             return inquiry::settle_doubts(self, first);
         }
+        first.result.put_first(&first.request.recipe.focus);
         first.result.examination = first.result.examination.for_caller();
         first
     }

@@ -229,3 +229,18 @@ fn a_repetition_that_ends_early_cures_nothing() {
         assert_eq!(has(&merged, &stall(Verdict::Liveness)), ends_early);
     }
 }
+
+#[test]
+fn the_failure_in_focus_comes_first_with_and_without_doubts() {
+    for doubts in [vec![], vec![unrestarted(false)]] {
+        let mut request = Recipe::of_seed("story", 2, None).request();
+        request.recipe.focus = vec![stall(Verdict::Liveness).id()];
+        let (merged, _) = run(request, |request| {
+            let failures = request.recipe.rehearsal.is_none().then(|| vec![crash(), stall(Verdict::Liveness)]);
+            let mut run = result(request, failures.unwrap_or_default());
+            run.examination.doubts.clone_from(&doubts);
+            run
+        });
+        assert_eq!(merged.failures, [stall(Verdict::Liveness), crash()]);
+    }
+}

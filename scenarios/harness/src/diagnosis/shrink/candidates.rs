@@ -180,6 +180,7 @@ impl<'a> WorkerCandidates<'a> {
         if let Some(outcome) = &mut finding.expected {
             outcome.failures.retain(|failure| self.goal.includes(failure));
             outcome.lineage = self.lineage;
+            finding.signature = outcome.signature();
         }
         finding.recipe.inherited = self.lineage;
     }

@@ -163,6 +163,7 @@ impl Ending<'_> {
         // Until all clients have read, the run may end for waiting longer than its own rehearsal would.
         let share = WorkingShare::Only(participants.clients.len());
         let not_all = Measurement { capability: Capability::Clients(RequestKind::Read), share };
+        let index_of_doubt = phases.evidence.examination().doubts.len();
         phases.evidence.raise([Doubt::Shortfall(not_all)]);
         let is_done = |client: &StartedClient| client.has_ended() || !driver.is_reading(&client.name);
         let is_over = || participants.clients.iter().all(is_done);
@@ -173,7 +174,7 @@ impl Ending<'_> {
             phases.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
         }
         if !driver.has_skipped_reads.take() || phases.plan.strictness.policy() == PartialOutages::Warn {
-            phases.evidence.examination().doubts.pop();
+            phases.evidence.examination().doubts.remove(index_of_doubt);
         }
         if driver.has_any_read() {
             return Health::Healthy;

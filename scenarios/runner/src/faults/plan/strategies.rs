@@ -166,7 +166,12 @@ fn plan_for_dependencies(inputs: &PlanInputs<'_>, rng: &mut SmallRng) -> StormPl
     let others = inputs.topology.servers.iter().filter(|node| !inputs.dependencies.contains(node));
     let spared: Vec<_> = others.map(|node| inputs.world.name(*node)).collect();
     let topology = &inputs.topology.clone().sparing(inputs.world, &spared);
-    let mut plan = draw_and_plan(&PlanInputs { topology, dependencies: &[], ..*inputs }, rng);
+    let mut smaller = PlanInputs { topology, dependencies: &[], ..*inputs };
+    // `--strategy dependencies-only` gives no weight to any strategy that could plan this storm.
+    if weights(&smaller).iter().all(|weight| *weight == 0) {
+        smaller.weights = ChosenWeights::default();
+    }
+    let mut plan = draw_and_plan(&smaller, rng);
     plan.script.spared = spared;
     // What that smaller story lacks says nothing about the real one.
     StormPlan { remark: None, ..plan }

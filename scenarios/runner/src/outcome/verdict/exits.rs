@@ -187,7 +187,7 @@ fn is_defect_behind_pipe(process: &Process, ChildRecord { child, prior_fault, ..
         && !is_excused(*prior_fault, child.exit, child.is_bug)
         && !is_reported()
         && with_wrappers().any(|it| it.is_stage && it.is_of_shell)
-        && !with_wrappers().any(|it| it.is_handled)
+        && !with_wrappers().any(|it| it.is_handled || it.is_tested)
 }
 
 /// Returns whether a descendant of a node's program has aborted or shown a defect, and no fault explains that.

@@ -128,6 +128,8 @@ pub struct ChildExit {
     pub is_stage: bool,
     /// Whether it wrote into a pipeline, and its script has tried it again with success, or has examined its output.
     pub is_handled: bool,
+    /// Whether its script reads its exit code, as with `pipefail` and `||`. That does not excuse a defect of a server.
+    pub is_tested: bool,
     /// Whether it has reported failed tests.
     pub has_failed_tests: bool,
     /// Its process id.

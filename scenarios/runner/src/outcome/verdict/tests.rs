@@ -271,6 +271,7 @@ fn a_crashed_child_fails_unless_a_fault_explains_it() {
             is_of_shell: false,
             is_stage: false,
             is_handled: false,
+            is_tested: false,
             has_failed_tests: false,
             pid: 3,
             parent_pid: 2,
