@@ -5,7 +5,7 @@ use std::future::Future;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use crate::story::Story as StoryDefinition;
+use crate::story::StoryDefinition;
 use crate::story::rules::NO_WORKERS;
 use crate::story::stage::Stage;
 

@@ -70,7 +70,8 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         // Only a defect, or the wrapper that passes it on, can fail the run. Other failures need no look at the script.
         has_seen_defect.update(|earlier| earlier || is_defect);
         let is_handled = pipelines.borrow().is_examined(child.plumbing.output);
-        let is_tested = has_seen_defect.get() && child.plumbing.is_stage && super::pipefail::is_tested(&log, child);
+        let is_tested =
+            has_seen_defect.get() && child.plumbing.is_stage && super::pipefail::is_tested(&log, child);
         log.child_ended(ChildExit {
             name,
             exit: child.exit,

@@ -32,7 +32,10 @@ fn name_in_script(command_line: &str) -> &str {
     let mut words = command_line.split('\0').map(|word| word.rsplit('/').next().unwrap_or(word));
     let program = words.next().unwrap_or_default();
     let is_interpreter = program.starts_with("python") || is_listed(program, "node perl ruby sh bash dash");
-    words.next().filter(|word| is_interpreter && !word.is_empty() && !word.starts_with('-')).unwrap_or(program)
+    words
+        .next()
+        .filter(|word| is_interpreter && !word.is_empty() && !word.starts_with('-'))
+        .unwrap_or(program)
 }
 
 /// Returns the first arguments of the programs of a node, and the files that these name.
@@ -95,7 +98,8 @@ mod tests {
 
     #[test]
     fn a_script_is_named_without_its_interpreter() {
-        let names = ["/usr/bin/python3\0./audit.py\0", "python3\0-c\0x\0", "./audit\0log\0"].map(name_in_script);
+        let names =
+            ["/usr/bin/python3\0./audit.py\0", "python3\0-c\0x\0", "./audit\0log\0"].map(name_in_script);
         assert_eq!(names, ["audit.py", "python3", "audit"]);
     }
 

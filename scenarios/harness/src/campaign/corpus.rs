@@ -16,7 +16,7 @@ use super::{
 use crate::outcome::{Failure, Remark, RunResult, names_story_file};
 use crate::run::Catalog;
 use crate::run::inputs::{self, TrustedStories};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, counted, print_wrapped_note};
 
 #[derive(Default)]
@@ -49,7 +49,7 @@ impl Corpus {
     }
 
     /// Adds a finding of `story`, which it may know by another name.
-    pub(crate) fn add(&mut self, path: PathBuf, mut finding: SavedRun, story: &Story) {
+    pub(crate) fn add(&mut self, path: PathBuf, mut finding: SavedRun, story: &StoryDefinition) {
         finding.recipe.story = story.name().into();
         self.findings.push(KeptFinding { path, finding });
     }
@@ -58,8 +58,8 @@ impl Corpus {
     /// story is not among `all`. Each shard reads all of them, since the jobs of a matrix may test different builds.
     pub(super) fn of_campaign(
         folder: &Path,
-        all: &[Story],
-        chosen: &[&Story],
+        all: &[StoryDefinition],
+        chosen: &[&StoryDefinition],
     ) -> Result<Corpus, CommandError> {
         let unreadable =
             |error| format!("--corpus {}: {error}; correct the path, or create the folder", folder.display());
@@ -122,8 +122,8 @@ impl Corpus {
             let is_listed = |failure: &&Failure| known.entry(failure, &finding.recipe.story).is_some();
             let is_open = self.has_open_bugs && finding.failures().iter().all(is_listed);
             // A run that has reached a limit of CPU time or memory may stay below it by chance.
-            let is_unrepeatable =
-                finding.is_of_system_failure() && finding.expected.as_ref().is_some_and(RunResult::is_cut_short);
+            let is_unrepeatable = finding.is_of_system_failure()
+                && finding.expected.as_ref().is_some_and(RunResult::is_cut_short);
             if !recurs && (may_be_stale(finding) || is_unrepeatable || unexplained.is_some()) {
                 if is_open && lacks_rate(finding, path) && unexplained.is_none() {
                     self.skip(path, "its similar runs, since it is listed as known and has no failure rate");

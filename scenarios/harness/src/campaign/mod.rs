@@ -49,7 +49,7 @@ use crate::outcome::{Controls, names_story_file};
 use crate::run::inputs::changes::hash_of_variables;
 use crate::run::{Catalog, source_coverage};
 pub(crate) use crate::run::{Recipe, RunRequest};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::CommandError;
 use admission::{AssignedRun, BudgetGate, StoryCost};
 pub(crate) use budget::BudgetClock;
@@ -92,7 +92,7 @@ pub(crate) struct Campaign {
     state: CampaignState,
     stories: Catalog,
     /// The stories of the plan.
-    chosen: Vec<Story>,
+    chosen: Vec<StoryDefinition>,
     /// The settings from which `exec` makes its story.
     command: Option<serde_json::Value>,
     /// The findings that run before the campaign's own seeds.
@@ -113,7 +113,7 @@ impl Campaign {
     /// Starts a campaign of one story, whose caller saves the failures itself. It cannot be resumed.
     pub(crate) fn in_memory(
         plan: CampaignPlan,
-        story: &Story,
+        story: &StoryDefinition,
         command: Option<serde_json::Value>,
     ) -> Campaign {
         let plan = CampaignPlan { stories: vec![story.name().into()], ..plan };
@@ -264,7 +264,7 @@ impl Campaign {
         self.state.result().with_coverage(&self.state_file)
     }
 
-    pub(crate) fn stories(&self) -> &[Story] {
+    pub(crate) fn stories(&self) -> &[StoryDefinition] {
         &self.chosen
     }
 
@@ -298,7 +298,10 @@ fn already_running(state: &Path) -> CommandError {
     ))
 }
 
-fn find_stories<'a>(plan: &CampaignPlan, stories: &'a Catalog) -> Result<Vec<&'a Story>, CommandError> {
+fn find_stories<'a>(
+    plan: &CampaignPlan,
+    stories: &'a Catalog,
+) -> Result<Vec<&'a StoryDefinition>, CommandError> {
     let find = |name: &String| {
         if names_story_file(name) {
             return stories.file(name).map_err(CommandError::Usage);

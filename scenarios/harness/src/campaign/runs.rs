@@ -13,7 +13,7 @@ use super::{
 };
 use crate::outcome::{Failure, RunOptions, RunResult, StoryKind, Tolerance};
 use crate::run::source_coverage;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::claims::resolve;
 use crate::support::{CommandError, print_wrapped_note};
 
@@ -204,7 +204,7 @@ impl Campaign {
     /// Returns the requests for the runs that are not done. The tag of each is the run's index in the plan.
     fn remaining_requests<'a>(
         &self,
-        stories: &'a [Story],
+        stories: &'a [StoryDefinition],
         known: &KnownFailures,
     ) -> impl Iterator<Item = RunRequest> + use<'a> {
         let plan = self.plan().clone();

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
 use super::{KnownFailures, Recipe};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 
 /// The schedules of a campaign: one for all seeds, or several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub(crate) enum Schedules {
 
 impl Schedules {
     /// Returns the run that a seed stands for. All commands get it here, so that they agree on it.
-    pub(crate) fn recipe(self, story: &Story, seed: u64, bug: Option<&str>) -> Recipe {
+    pub(crate) fn recipe(self, story: &StoryDefinition, seed: u64, bug: Option<&str>) -> Recipe {
         let schedule = match self {
             Schedules::One(schedule) => schedule,
             Schedules::Portfolio => story.schedule_of(seed),

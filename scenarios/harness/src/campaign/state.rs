@@ -12,7 +12,7 @@ use stormglass_sim::inputs::hash;
 
 use super::format::{self, FORMAT, first_format};
 use super::{CampaignPlan, CampaignResult, StoryCost, StoryTally, TimeSpent, Timer, write_atomically};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, Stopwatch};
 
 /// Real time between two writes of the state.
@@ -114,7 +114,7 @@ impl CampaignState {
     }
 
     /// Returns what the runs of each story have taken so far. Their CPU time stands in for their real time.
-    pub(super) fn costs(&self, stories: &[Story]) -> Vec<StoryCost> {
+    pub(super) fn costs(&self, stories: &[StoryDefinition]) -> Vec<StoryCost> {
         let cost = |index: usize| {
             let cpu = Duration::from_millis(self.story_cpu_ms.get(index).copied().unwrap_or(0));
             StoryCost {
@@ -184,7 +184,7 @@ mod tests {
     }
 
     fn tallies(names: &[&'static str]) -> Vec<StoryTally> {
-        names.iter().map(|name| StoryTally::new(&Story::new(name, "c", |_| async {}))).collect()
+        names.iter().map(|name| StoryTally::new(&StoryDefinition::new(name, "c", |_| async {}))).collect()
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::campaign::{Pool, Schedules, Workers};
 use crate::outcome::{RunResult, Verdict};
 use crate::report::title;
 use crate::run::Catalog;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, CommandResult, counted, print_json, print_line, printable};
 
 #[derive(Args)]
@@ -121,7 +121,7 @@ impl BugSearch {
     /// does not depend on the number of processes.
     fn run(
         &mut self,
-        story: &Story,
+        story: &StoryDefinition,
         pool: &mut Pool,
         options: &BugsCommand,
         progress: &Progress,

@@ -13,7 +13,7 @@ use crate::diagnosis::shrink::without_faults;
 use crate::outcome::{RunResult, Verdict};
 use crate::report;
 use crate::report::html::HtmlReport;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, CommandResult, link, print_line};
 
 /// The repetition of a failed run without its faults. To learn which faults to remove, first make the failed run with
@@ -70,7 +70,7 @@ pub(super) fn page_of<'a>(
 /// Writes the HTML report of a run, and prints where it is. `run_arguments` name the run on a command line.
 pub fn write_page(
     path: &Path,
-    stories: &[Story],
+    stories: &[StoryDefinition],
     run_arguments: &str,
     trace: Option<&str>,
     page: HtmlReport<'_>,
@@ -83,13 +83,13 @@ pub fn write_page(
 
 /// Returns an HTML report with the story's claim and the command that replays the run.
 pub(super) fn page_html(
-    stories: &[Story],
+    stories: &[StoryDefinition],
     run_arguments: &str,
     trace: &str,
     page: HtmlReport<'_>,
 ) -> CommandResult<String> {
     let name = page.outcome.map(|outcome| outcome.story.as_str());
-    let claim = stories.iter().find(|story| Some(story.name()) == name).map(Story::claim);
+    let claim = stories.iter().find(|story| Some(story.name()) == name).map(StoryDefinition::claim);
     let replay = report::command(&format!("replay {run_arguments}"));
     let page = HtmlReport { trace, claim, reference: Some(run_arguments), replay: Some(&replay), ..page };
     page.html().map_err(CommandError::Internal)

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::select;
 use crate::run::Catalog;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandResult, print_json, print_line, wrapped};
 
 #[derive(Args)]
@@ -52,7 +52,7 @@ impl ListCommand {
     }
 }
 
-fn json_entry(story: &Story) -> ListedStory<'_> {
+fn json_entry(story: &StoryDefinition) -> ListedStory<'_> {
     ListedStory {
         story: story.name(),
         system: story.system(),

@@ -20,7 +20,7 @@ use crate::campaign::mutants::{
 };
 use crate::campaign::{Recipe, Schedules, Shard, Workers, build};
 use crate::run::Catalog;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::cargo_build::{CargoBuild, is_example, profile_folder};
 use crate::support::os::{self, FileId};
 use crate::support::test_program::TestProgram;
@@ -103,7 +103,7 @@ impl MutantsCommand {
     }
 
     /// First *surveys* which mutants each seed reaches, with none switched on. Then tries each mutant with those seeds.
-    fn search(self, stories: &[&Story], catalogue: MutantList) -> CommandResult {
+    fn search(self, stories: &[&StoryDefinition], catalogue: MutantList) -> CommandResult {
         if catalogue.mutants.is_empty() {
             print_line("no mutants: these lines have nothing to change")?;
             return Ok(0);

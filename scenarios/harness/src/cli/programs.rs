@@ -17,7 +17,7 @@ use crate::diagnosis::shrink::{Minimality, ShrinkBudget};
 use crate::outcome::{EXEC, Failure, RunResult, StoryKind, Tolerance, Verdict};
 use crate::report::{self, Overview, VerdictCounts};
 use crate::run::Catalog;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, CommandResult, interrupt, link, print_note, shell_word, wrapped};
 use crate::sweep::SweepExtent;
 
@@ -28,7 +28,7 @@ use crate::sweep::SweepExtent;
 pub struct ExecCampaign {
     pub(super) plan: CampaignPlan,
     /// Gives the counts and reports a name and a claim. It never runs.
-    pub(super) story: Story,
+    pub(super) story: StoryDefinition,
     known: KnownFailures,
     pub(super) reports: ReportOptions,
     pub(super) tallies: Vec<StoryTally>,
@@ -96,7 +96,7 @@ impl ExecCampaign {
         cpu: Option<Duration>,
         reports: &ReportOptions,
     ) -> CommandResult<Self> {
-        let mut story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
+        let mut story = StoryDefinition::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
         story.kind = StoryKind::Command;
         let mut known = reports.known_failures()?.unwrap_or_default();
         // A known failure that is listed under the name of one program applies to all of them.

@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::{args, guess};
 use crate::outcome::names_story_file;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, CommandResult, printable, shell_word};
 
 #[derive(Args, Default)]
@@ -36,12 +36,12 @@ pub(super) struct RunNameParts {
 }
 
 /// Returns whether an argument names one run instead of stories.
-pub(super) fn names_run(text: &str, stories: &[Story]) -> bool {
+pub(super) fn names_run(text: &str, stories: &[StoryDefinition]) -> bool {
     !names_story_file(text) && (text.contains(':') || names_finding(text, stories))
 }
 
 /// Returns whether an argument is meant as a finding or a bundle, whether or not it exists.
-fn names_finding(text: &str, stories: &[Story]) -> bool {
+fn names_finding(text: &str, stories: &[StoryDefinition]) -> bool {
     let path = Path::new(text);
     !names_story_file(text)
         && stories.iter().all(|story| story.name() != text && story.system() != text)
@@ -51,7 +51,7 @@ fn names_finding(text: &str, stories: &[Story]) -> bool {
 impl RunName {
     /// Returns the story with its seed and bug, or `None` for a finding. The name of a story wins over a file
     /// with that name, such as a program called `raft`.
-    pub(super) fn parts(&self, stories: &[Story]) -> CommandResult<Option<RunNameParts>> {
+    pub(super) fn parts(&self, stories: &[StoryDefinition]) -> CommandResult<Option<RunNameParts>> {
         let seed = given_once("seed", self.seed, self.trailing_seed()?)?;
         if names_finding(&self.what, stories) {
             if seed.is_some() || self.bug.is_some() {

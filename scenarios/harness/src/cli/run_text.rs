@@ -8,7 +8,7 @@ use crate::outcome::FailureSignature::{Assertion, Signal};
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report;
 use crate::report::html::{HtmlReport, TraceExcerpt};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, CommandResult, counted, printable, wrapped};
 
 #[derive(Args, Clone, Copy, Default)]
@@ -78,7 +78,12 @@ pub(super) fn excerpt_of_run(
 }
 
 /// Returns the verdict with its witness, the `excerpt`, and what the run has tested. Every line ends with a line break.
-pub(super) fn body(outcome: &RunResult, excerpt: &str, stories: &[Story], verbosity: Verbosity) -> String {
+pub(super) fn body(
+    outcome: &RunResult,
+    excerpt: &str,
+    stories: &[StoryDefinition],
+    verbosity: Verbosity,
+) -> String {
     const RUNS: u64 = 1;
     let verbose = verbosity.verbose;
     let has_violation = outcome.violation().is_some();
@@ -121,7 +126,7 @@ pub(super) fn body(outcome: &RunResult, excerpt: &str, stories: &[Story], verbos
 }
 
 /// Returns the line with the command that most likely comes next, if there is one.
-pub(super) fn next(outcome: &RunResult, run_arguments: &str, stories: &[Story]) -> Option<String> {
+pub(super) fn next(outcome: &RunResult, run_arguments: &str, stories: &[StoryDefinition]) -> Option<String> {
     if outcome.failures.iter().any(|failure| failure.is_of_system()) {
         return Some(report::command_line("next", &format!("shrink {run_arguments}")));
     }

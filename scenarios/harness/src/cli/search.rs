@@ -3,7 +3,7 @@
 use super::progress::Progress;
 use crate::campaign::{Limits, Schedules, cores, shard_of_environment};
 use crate::outcome::{RunResult, Verdict};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::CommandResult;
 
 /// Returns whether `fuzz` would take a shard from the environment, as in a CI job.
@@ -23,7 +23,11 @@ pub struct SeedSearch {
 }
 
 /// Runs `seeds` in ascending order on all cores. It starts no more after a failure, and returns the lowest failing seed.
-pub fn search(story: &Story, bug: Option<&str>, seeds: std::ops::Range<u64>) -> CommandResult<SeedSearch> {
+pub fn search(
+    story: &StoryDefinition,
+    bug: Option<&str>,
+    seeds: std::ops::Range<u64>,
+) -> CommandResult<SeedSearch> {
     let progress = Progress::new(Some(seeds.end - seeds.start));
     let mut found = SeedSearch { runs: 0, events: 0, failure: None };
     let recipes = seeds.map(|seed| Schedules::default().recipe(story, seed, bug));

@@ -5,13 +5,16 @@ use std::collections::BTreeSet;
 use super::{guess, run_name};
 use crate::outcome::names_story_file;
 use crate::run::Catalog;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, CommandResult, print_note, printable, shell_word};
 
 /// Returns the stories that any of the patterns names, or all of them without a pattern.
 ///
 /// A pattern is a whole name, a system (`raft`), a prefix, or a story file; `-` may stand for `_`.
-pub(crate) fn stories<'a>(stories: &'a Catalog, patterns: &[String]) -> CommandResult<Vec<&'a Story>> {
+pub(crate) fn stories<'a>(
+    stories: &'a Catalog,
+    patterns: &[String],
+) -> CommandResult<Vec<&'a StoryDefinition>> {
     let (files, names): (Vec<_>, Vec<_>) = patterns.iter().cloned().partition(|it| names_story_file(it));
     let has_only_files = names.is_empty() && !files.is_empty();
     let mut chosen = if has_only_files { Vec::new() } else { by_name(stories, &names)? };
@@ -24,7 +27,10 @@ pub(crate) fn stories<'a>(stories: &'a Catalog, patterns: &[String]) -> CommandR
     Ok(chosen)
 }
 
-fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> CommandResult<Vec<&'a Story>> {
+fn by_name<'a>(
+    stories: &'a [StoryDefinition],
+    patterns: &[String],
+) -> CommandResult<Vec<&'a StoryDefinition>> {
     if stories.is_empty() {
         let text = "there are no stories to run".to_owned();
         return Err(CommandError::NoStory { name: patterns.first().cloned(), text });
@@ -40,7 +46,7 @@ fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> CommandResult<Vec<&
 }
 
 /// Returns the indexes of the stories that a pattern names: as a whole name, or else as a system, or else as a prefix.
-fn matching(stories: &[Story], pattern: &str) -> CommandResult<Vec<usize>> {
+fn matching(stories: &[StoryDefinition], pattern: &str) -> CommandResult<Vec<usize>> {
     let wanted = pattern.replace('-', "_");
     let folder = format!("{}/", wanted.trim_end_matches('/'));
     let is_whole_name = |name: &str| name == wanted;
@@ -62,7 +68,7 @@ fn matching(stories: &[Story], pattern: &str) -> CommandResult<Vec<usize>> {
 }
 
 /// Returns the one story that a pattern names. The name of a built-in system selects its main story.
-pub(crate) fn story<'a>(all: &'a Catalog, pattern: &str) -> CommandResult<&'a Story> {
+pub(crate) fn story<'a>(all: &'a Catalog, pattern: &str) -> CommandResult<&'a StoryDefinition> {
     let found = stories(all, &[pattern.to_owned()])?;
     let main = found.iter().find(|story| story.is_main && story.system() == pattern.trim_end_matches('/'));
     match (&found[..], main) {
@@ -81,7 +87,10 @@ pub(crate) fn story<'a>(all: &'a Catalog, pattern: &str) -> CommandResult<&'a St
 }
 
 /// Returns every bug and harmless variant of a system. Each can be planted in all stories of that system.
-pub(crate) fn bugs_of<'a>(all: &'a [Story], system: &'a str) -> impl Iterator<Item = &'static str> + use<'a> {
+pub(crate) fn bugs_of<'a>(
+    all: &'a [StoryDefinition],
+    system: &'a str,
+) -> impl Iterator<Item = &'static str> + use<'a> {
     all.iter()
         .filter(move |story| story.system() == system)
         .flat_map(|story| story.bugs().iter().chain(story.harmless()).chain(&story.plantable).copied())
@@ -89,18 +98,19 @@ pub(crate) fn bugs_of<'a>(all: &'a [Story], system: &'a str) -> impl Iterator<It
 
 /// Returns the chosen stories in which the bug can be planted; all of them without a bug.
 pub(crate) fn with_bug<'a>(
-    all: &'a [Story],
-    chosen: Vec<&'a Story>,
+    all: &'a [StoryDefinition],
+    chosen: Vec<&'a StoryDefinition>,
     bug: Option<&str>,
-) -> CommandResult<Vec<&'a Story>> {
+) -> CommandResult<Vec<&'a StoryDefinition>> {
     let Some(bug) = bug else { return Ok(chosen) };
     let has_bug = |system: &str| bugs_of(all, system).any(|known| known == bug);
-    let plantable: Vec<&Story> = chosen.iter().filter(|story| has_bug(story.system())).copied().collect();
+    let plantable: Vec<&StoryDefinition> =
+        chosen.iter().filter(|story| has_bug(story.system())).copied().collect();
     if !plantable.is_empty() {
         return Ok(plantable);
     }
     let systems: BTreeSet<&str> = chosen.iter().map(|story| story.system()).collect();
-    if let Some(owner) = all.iter().map(Story::system).find(|system| has_bug(system)) {
+    if let Some(owner) = all.iter().map(StoryDefinition::system).find(|system| has_bug(system)) {
         let systems = systems.into_iter().collect::<Vec<_>>().join(", ");
         let text = format!("`{bug}` is a bug of {owner}: it cannot be planted in stories of {systems}");
         return Err(CommandError::Usage(text));

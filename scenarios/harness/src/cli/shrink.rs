@@ -264,7 +264,8 @@ impl ShrinkCommand {
         }
         let Some(finding) = subject.finding().filter(|it| it.is_of_system_failure()) else {
             // A finding of a limit must not turn into one of another failure of its run.
-            let has_others = |it: &&SavedRun| it.expected.as_ref().is_some_and(|run| run.verdict.is_failure());
+            let has_others =
+                |it: &&SavedRun| it.expected.as_ref().is_some_and(|run| run.verdict.is_failure());
             return Ok(subject.finding().filter(has_others).map_or_else(Vec::new, SavedRun::ids));
         };
         let saved = finding.failures();

@@ -37,7 +37,7 @@ pub use crate::report::{
 };
 pub use crate::run::{Catalog, Recipe, RunRequest, StoryLoader};
 pub use crate::run::{DebugRequest, ObservedRun};
-pub use crate::story::Story as StoryDefinition;
+pub use crate::story::StoryDefinition;
 pub use crate::story::context::evidence::for_reports::show_stack;
 pub use crate::story::history::violation;
 pub use crate::story::servers::Servers;

@@ -12,7 +12,7 @@ use crate::campaign::{
     CampaignPlan, CampaignResult, FailureRate, FailureReport, Rejection, Shard, StoryTally, Timer,
 };
 use crate::outcome::{Remark, Verdict, pinning_options};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{counted, shell_word};
 
 /// The number of characters after which a list of seeds ends.
@@ -67,11 +67,14 @@ impl<'a> Overview<'a> {
     /// `findings` is the folder with the findings of `result`, if they are on the host.
     pub(crate) fn new(
         result: &'a CampaignResult,
-        stories: &'a [Story],
+        stories: &'a [StoryDefinition],
         findings: Option<&Path>,
     ) -> Overview<'a> {
         let story = |tally: &'a StoryTally| StoryOverview {
-            claim: stories.iter().find(|story| story.name() == tally.story).and_then(Story::stated_claim),
+            claim: stories
+                .iter()
+                .find(|story| story.name() == tally.story)
+                .and_then(StoryDefinition::stated_claim),
             ..StoryOverview::new(tally, findings)
         };
         let stories = result.stories.iter().map(story).collect();

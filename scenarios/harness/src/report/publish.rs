@@ -204,7 +204,7 @@ pub(super) mod tests {
     use super::*;
     use crate::campaign::CampaignPlan;
     use crate::outcome::{RunResult, Verdict, Violation};
-    use crate::story::Story;
+    use crate::story::StoryDefinition;
 
     fn markdown(result: &CampaignResult, limit: usize) -> String {
         super::markdown(&Overview::new(result, &[], None), limit)
@@ -228,7 +228,7 @@ pub(super) mod tests {
         let mut tally = StoryTally::new(&story);
         let violation = Violation::new("always", "x < 1 & stays", "50% went:\nx, then <y>");
         tally.count(&RunResult::lost("kv/x", 417, None, Verdict::Safety, violation));
-        let held = StoryTally::new(&Story::new("kvonce/y", "c", |_| async {}));
+        let held = StoryTally::new(&StoryDefinition::new("kvonce/y", "c", |_| async {}));
         let plan = CampaignPlan { seeds: Some(1), ..CampaignPlan::default() };
         let unreached = vec!["a line (mine::server)".to_owned()];
         CampaignResult { unreached, ..CampaignResult::new(plan, vec![tally, held], 0) }
@@ -267,7 +267,7 @@ pub(super) mod tests {
     #[test]
     fn a_page_names_events_that_a_story_does_not_reach() {
         let tally = |name: &'static str, events: &[(&str, u64)]| {
-            let mut tally = StoryTally::new(&Story::new(name, "c", |_| async {}));
+            let mut tally = StoryTally::new(&StoryDefinition::new(name, "c", |_| async {}));
             let seen = events.iter().map(|(event, times)| ((*event).to_owned(), *times)).collect();
             tally.count(&RunResult {
                 seen,

@@ -10,7 +10,7 @@ use anstream::adapter::strip_str;
 use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, StoryTally, TimeSpent, Timer};
 use crate::outcome::{RunResult, Verdict};
 use crate::report::{Overview, SummaryDetail, notes};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::ci_log::inert;
 use crate::support::printable;
 
@@ -72,7 +72,7 @@ pub(super) fn why_undecided(result: &CampaignResult) -> Option<String> {
 }
 
 /// Prints the summary of a campaign, which the test runner shows on failure and on request.
-pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Duration) {
+pub(super) fn print_summary(result: &CampaignResult, story: &StoryDefinition, took: Duration) {
     let mut overview = overview(result, std::slice::from_ref(story));
     overview.timer = Some(Timer::start_at(TimeSpent { real: took, ..TimeSpent::default() }));
     // Suggest no commands, since a test prints its rehearsal and shrinks its failure itself.
@@ -84,7 +84,7 @@ pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Durati
 }
 
 /// Prepares a result for printing. `stories` only add their claims.
-fn overview<'a>(result: &'a CampaignResult, stories: &'a [Story]) -> Overview<'a> {
+fn overview<'a>(result: &'a CampaignResult, stories: &'a [StoryDefinition]) -> Overview<'a> {
     let folder_of_findings = None;
     Overview::new(result, stories, folder_of_findings)
 }

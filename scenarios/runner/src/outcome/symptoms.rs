@@ -202,9 +202,14 @@ impl FailedTest {
     }
 }
 
-#[test]
-fn patterns_and_scripts_tell_commands_apart_but_values_do_not() {
-    let differ = |first, second| comparable_arguments(first) != comparable_arguments(second);
-    assert!(differ(r#"-q "index" f"#, r#"-q "journal" f"#) && differ("check1.py", "check2.py"));
-    assert!(!differ("-q 4711 f", "-q 815 f"));
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_and_scripts_tell_commands_apart_but_values_do_not() {
+        let differ = |first, second| comparable_arguments(first) != comparable_arguments(second);
+        assert!(differ(r#"-q "index" f"#, r#"-q "journal" f"#) && differ("check1.py", "check2.py"));
+        assert!(!differ("-q 4711 f", "-q 815 f"));
+    }
 }

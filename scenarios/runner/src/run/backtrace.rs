@@ -4,13 +4,13 @@ use stormglass_sim::{Finding, FindingKind};
 
 use super::RunRequest;
 use crate::outcome::{RunResult, ViolationKind};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 
 const MAX_SHOWN_LINES: usize = 120;
 
 /// Returns whether a run captures backtraces. Capturing one takes longer than most runs, so a test does it
 /// only when it repeats a failure with a trace.
-pub(super) fn is_captured(story: &Story, request: &RunRequest) -> bool {
+pub(super) fn is_captured(story: &StoryDefinition, request: &RunRequest) -> bool {
     request.attempt.captures_stacks
         || request.attempt.resets_one_static()
         || story.rules.is_test && request.outputs.trace.is_some() && is_requested()

@@ -7,14 +7,14 @@ use super::DebugRequest;
 use super::source_coverage::LineReader;
 use super::{RunRequest, inputs};
 use crate::outcome::{RunResult, StoryKind, names_story_file};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::CommandError;
 use crate::support::inputs::{Hashes, hash_text};
 
 /// Makes stories that are not compiled in.
 pub trait StoryLoader: Sync {
     /// Returns the story of a file, or what is wrong with the file.
-    fn file(&self, path: &str) -> Result<&'static Story, String>;
+    fn file(&self, path: &str) -> Result<&'static StoryDefinition, String>;
 
     /// Returns the hashes of a story file, its programs and their files.
     fn hashes(&self, path: &str) -> Option<&'static Hashes>;
@@ -32,7 +32,7 @@ pub trait StoryLoader: Sync {
     fn line_reader(&self) -> LineReader;
 
     /// Returns the story that a worker runs for a request; `None` if it is one that is compiled in.
-    fn story_of(&self, request: &RunRequest) -> Option<Result<Story, String>>;
+    fn story_of(&self, request: &RunRequest) -> Option<Result<StoryDefinition, String>>;
 }
 
 /// Lets a debugger follow an executable, and returns the result of the run.
@@ -41,14 +41,14 @@ type DebugServer = fn(DebugRequest<'_>) -> Result<RunResult, CommandError>;
 /// The stories of a program. Dereferences to those that are compiled in.
 #[derive(Clone, Default)]
 pub struct Catalog {
-    stories: Vec<Story>,
+    stories: Vec<StoryDefinition>,
     front_end: Option<&'static dyn StoryLoader>,
     pub debug_server: Option<DebugServer>,
 }
 
 impl Catalog {
     /// Creates a catalog without story files.
-    pub fn new(stories: impl IntoIterator<Item: Into<Story>>) -> Catalog {
+    pub fn new(stories: impl IntoIterator<Item: Into<StoryDefinition>>) -> Catalog {
         Catalog {
             stories: stories.into_iter().map(Into::into).collect(),
             front_end: None,
@@ -66,7 +66,7 @@ impl Catalog {
         Catalog { debug_server: Some(server), ..self }
     }
 
-    pub fn file(&self, path: &str) -> Result<&'static Story, String> {
+    pub fn file(&self, path: &str) -> Result<&'static StoryDefinition, String> {
         let missing =
             || format!("{path}: this program does not read story files: use the command `stormglass`");
         let story = self.begin_reading(path).ok_or_else(missing)?.file(path)?;
@@ -77,7 +77,7 @@ impl Catalog {
     /// Returns the kind of the named story, loading its file if necessary.
     pub fn profile(&self, name: &str) -> StoryKind {
         let story = self.stories.iter().find(|story| story.name() == name).or_else(|| self.file(name).ok());
-        story.map_or_else(|| StoryKind::of_stored_name(name), Story::profile)
+        story.map_or_else(|| StoryKind::of_stored_name(name), StoryDefinition::profile)
     }
 
     pub fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
@@ -120,7 +120,7 @@ impl Catalog {
     }
 
     /// Returns the story that a worker runs for a request.
-    pub fn story_of(&self, request: &RunRequest) -> Result<Story, String> {
+    pub fn story_of(&self, request: &RunRequest) -> Result<StoryDefinition, String> {
         let compiled = self.stories.iter().find(|story| story.name() == request.recipe.story);
         // Reads from the host are noted only for the stories of front ends, which have no linked processes.
         let is_of_maelstrom = compiled.is_some_and(|story| story.profile() == StoryKind::Maelstrom);
@@ -138,9 +138,9 @@ impl Catalog {
 }
 
 impl Deref for Catalog {
-    type Target = [Story];
+    type Target = [StoryDefinition];
 
-    fn deref(&self) -> &[Story] {
+    fn deref(&self) -> &[StoryDefinition] {
         &self.stories
     }
 }

@@ -15,7 +15,7 @@ use super::{
 use crate::faults::log::{FaultLog, FaultRecord};
 use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
 use crate::outcome::{Failure, PhaseCosts, Remark, RunResult, StoryKind, StuckNode, Verdict, Violation};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
 use crate::story::context::{RunContext, SeedAndSchedule};
 use crate::support::{counted, nanos};
@@ -25,7 +25,7 @@ const MAX_LISTED_FAULTS: usize = 12;
 
 /// A run whose story has returned or was stopped.
 pub(super) struct EndedRun<'a> {
-    pub(super) story: &'a Story,
+    pub(super) story: &'a StoryDefinition,
     pub(super) request: &'a RunRequest,
     pub(super) context: &'a RunContext,
     /// The seed with which the world has booted, if it shares its start with other seeds.

@@ -39,7 +39,7 @@ pub use self::observed::{DebugRequest, ObservedRun};
 pub use self::recipe::Recipe;
 pub use self::request::RunRequest;
 use crate::outcome::{Doubt, Examination, RunResult, StoryKind, Verdict};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::story::context::{RunContext, RunSetup, SeedAndSchedule};
 use crate::story::stage::Stage;
 
@@ -61,7 +61,7 @@ struct CompletedRun {
 
 /// Makes an attempt in this process, and writes its files. It gets a new thread, so that thread-local variables of the
 /// code under test do not survive into the next seed.
-pub(crate) fn attempt(story: &Story, request: &RunRequest, mode: Mode) -> RunAttempt {
+pub(crate) fn attempt(story: &StoryDefinition, request: &RunRequest, mode: Mode) -> RunAttempt {
     match request.outputs.reached {
         Some(_) => mutant::record(),
         None => mutant::select(request.recipe.mutant),
@@ -81,7 +81,7 @@ pub(crate) fn attempt(story: &Story, request: &RunRequest, mode: Mode) -> RunAtt
 
 /// Makes an attempt in this process, after `prepare` has seen the simulator.
 pub(crate) fn prepared(
-    story: &Story,
+    story: &StoryDefinition,
     request: &RunRequest,
     prepare: impl FnOnce(&mut Sim) + Send,
 ) -> RunAttempt {
@@ -94,13 +94,13 @@ pub(crate) fn prepared(
 }
 
 /// Makes a single attempt in this process, without a rehearsal. `witness` receives every decision.
-pub fn once(story: &Story, request: &RunRequest, witness: Option<DecisionListener>) -> RunResult {
+pub fn once(story: &StoryDefinition, request: &RunRequest, witness: Option<DecisionListener>) -> RunResult {
     let new_sim = |seed, config| Sim::with(seed, Config { witness, ..config });
     on_fresh_thread(story, &request.with_any_controls(), Mode::Here, new_sim).attempt.result
 }
 
 /// Makes the run that an exhaustive search has planned. Also returns that plan, extended by the choices it has met.
-pub fn explore_once(story: &Story, request: &RunRequest, run: Run) -> (RunResult, Run) {
+pub fn explore_once(story: &StoryDefinition, request: &RunRequest, run: Run) -> (RunResult, Run) {
     guard::on_fresh_thread(request.recipe.seed, STACK, move || {
         let (strategy, followed) = run.follow();
         let new_sim = |config| Sim::scheduled(Seed(request.recipe.seed), config, strategy);
@@ -109,12 +109,12 @@ pub fn explore_once(story: &Story, request: &RunRequest, run: Run) -> (RunResult
 }
 
 /// Makes an attempt on the calling thread, on behalf of the function `check`.
-pub(crate) fn on_this_thread(story: &Story, request: &RunRequest, mode: Mode) -> RunAttempt {
+pub(crate) fn on_this_thread(story: &StoryDefinition, request: &RunRequest, mode: Mode) -> RunAttempt {
     perform(story, request, mode, |config| Sim::with(Seed(request.recipe.seed), config)).attempt
 }
 
 fn on_fresh_thread(
-    story: &Story,
+    story: &StoryDefinition,
     request: &RunRequest,
     mode: Mode,
     new_sim: impl FnOnce(Seed, Config) -> Sim + Send,
@@ -127,7 +127,7 @@ fn on_fresh_thread(
 
 /// Configures the simulator for a run. `new_sim` creates it, so that callers can add hooks of their own.
 fn create_world(
-    story: &Story,
+    story: &StoryDefinition,
     request: &RunRequest,
     schedule: Schedule,
     new_sim: impl FnOnce(Config) -> Sim,
@@ -183,7 +183,7 @@ fn create_world(
     sim
 }
 
-fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
+fn new_context(story: &StoryDefinition, request: &RunRequest) -> Rc<RunContext> {
     RunContext::new(RunSetup {
         random: SeedAndSchedule::of(story, &request.recipe).into(),
         shares_start: SeedAndSchedule::shared(story, &request.recipe).is_some().into(),
@@ -202,7 +202,7 @@ fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
 
 /// Makes a run on this thread: creates the world, runs the story in it, and checks what has happened.
 fn perform(
-    story: &Story,
+    story: &StoryDefinition,
     request: &RunRequest,
     mode: Mode,
     new_sim: impl FnOnce(Config) -> Sim,

@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::RunRequest;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 
 /// What `debug` asks of the front end that serves debuggers. Most fields are the options of that command.
 #[doc(hidden)]
 pub struct DebugRequest<'a> {
     pub run: ObservedRun,
     /// Returns the story for a rehearsal of the run.
-    pub story_of: &'a dyn Fn(&RunRequest) -> Option<Story>,
+    pub story_of: &'a dyn Fn(&RunRequest) -> Option<StoryDefinition>,
     pub node: Option<String>,
     pub at: Duration,
     pub process: Option<String>,
@@ -26,6 +26,6 @@ pub struct DebugRequest<'a> {
 /// A run that this process makes, such as one whose executables a debugger follows.
 #[derive(Clone)]
 pub struct ObservedRun {
-    pub story: Story,
+    pub story: StoryDefinition,
     pub request: RunRequest,
 }

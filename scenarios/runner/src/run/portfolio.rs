@@ -3,7 +3,7 @@
 use stormglass_sim::Schedule;
 
 use crate::outcome::StoryKind;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 
 /// The schedules of the portfolio, with a quarter of the seeds each.
 const PORTFOLIO: [Schedule; 4] = [Schedule::Pos, Schedule::PctCp(3), Schedule::Random, Schedule::Random];
@@ -18,7 +18,7 @@ pub(super) fn schedule_of(seed: u64) -> Schedule {
     PORTFOLIO[(mixed % PORTFOLIO.len() as u64) as usize]
 }
 
-impl Story {
+impl StoryDefinition {
     /// Returns the schedule of a seed for which the command line names no schedule.
     pub fn schedule_of(&self, seed: u64) -> Schedule {
         match self.own_schedule {

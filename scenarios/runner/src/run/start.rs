@@ -1,5 +1,5 @@
 //! Lets several seeds of a story share the same startup phase, called a *shared start*, so that a slow cluster need not
-//! boot for each of them. `Story::starts` says which seeds form a group.
+//! boot for each of them. `StoryDefinition::starts` says which seeds form a group.
 //!
 //! The world boots with the lowest of these seeds, under a plain schedule. The run's own seed and schedule take over at
 //! `end_shared_start`. The result is the same from time 0 as from a snapshot, as a [branch](super::branch).
@@ -11,23 +11,23 @@ use stormglass_sim::process::branch::reseed;
 use stormglass_sim::{Schedule, Seed, World, guard};
 
 use super::Recipe;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::story::context::{RunContext, SeedAndSchedule, planned_condition};
 use crate::support::RandomStream;
 use crate::weather::conditions::Condition;
 
 /// Returns the seed with which the world of a run boots.
-pub(super) fn boot_seed(story: &Story, recipe: &Recipe) -> u64 {
+pub(super) fn boot_seed(story: &StoryDefinition, recipe: &Recipe) -> u64 {
     SeedAndSchedule::shared(story, recipe).map_or(recipe.seed, |start| start.seed)
 }
 
 impl SeedAndSchedule {
-    pub(super) fn of(story: &Story, recipe: &Recipe) -> Self {
+    pub(super) fn of(story: &StoryDefinition, recipe: &Recipe) -> Self {
         Self { seed: recipe.seed, schedule: story.schedule(recipe.schedule) }
     }
 
     /// Returns the seed and schedule of a run's start; `None` if it shares none.
-    pub(super) fn shared(story: &Story, recipe: &Recipe) -> Option<Self> {
+    pub(super) fn shared(story: &StoryDefinition, recipe: &Recipe) -> Option<Self> {
         let starts = story.starts.filter(|starts| starts.seeds > 1)?;
         if story.allows_early_faults && may_have_early_faults(recipe) {
             return None;

@@ -12,7 +12,7 @@ use super::statics;
 use crate::outcome::{Failure, RunResult, Verdict, Violation, ViolationKind};
 use crate::run::mode::{Mode, Need, RunAttempt};
 use crate::run::{self, RunRequest, STACK, STEP};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{from_bytes, os};
 
 const MAX_ENDLESS_LOOPS: usize = 8;
@@ -20,14 +20,14 @@ const MAX_ENDLESS_LOOPS: usize = 8;
 /// What makes the attempts of a [`Runner`](super::Runner).
 pub trait Host {
     /// Returns the story of a request. That of a front end depends on the outputs that are asked for.
-    fn story(&mut self, request: &RunRequest) -> Result<Story, String>;
+    fn story(&mut self, request: &RunRequest) -> Result<StoryDefinition, String>;
 
-    fn first_mode(&mut self, _: &Story, _: &RunRequest) -> Mode {
+    fn first_mode(&mut self, _: &StoryDefinition, _: &RunRequest) -> Mode {
         Mode::Here
     }
 
     /// Makes an attempt. Returns `None` if this host lacks the mode.
-    fn attempt(&mut self, story: &Story, request: &RunRequest, mode: Mode) -> Option<RunAttempt>;
+    fn attempt(&mut self, story: &StoryDefinition, request: &RunRequest, mode: Mode) -> Option<RunAttempt>;
 
     /// Learns that the latest attempt, apart from probes, counts.
     fn accept(&mut self, _: &RunRequest) {}
@@ -35,7 +35,11 @@ pub trait Host {
 
 /// Returns the result of an execution, or `None` if it needs controls. `request` gains the endless loops that were found,
 /// and the static variables whose reset makes the run fail.
-pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunRequest) -> Option<RunResult> {
+pub(super) fn execute(
+    host: &mut dyn Host,
+    story: &StoryDefinition,
+    request: &mut RunRequest,
+) -> Option<RunResult> {
     let mut mode = host.first_mode(story, request);
     if request.attempt.private_statics.is_some() {
         mode = mode.in_fork();
@@ -85,7 +89,7 @@ pub(super) fn execute(host: &mut dyn Host, story: &Story, request: &mut RunReque
 /// library. Returns the repetition if its digest is the same, and otherwise `first`.
 fn with_places(
     host: &mut dyn Host,
-    story: &Story,
+    story: &StoryDefinition,
     request: &RunRequest,
     mode: Mode,
     first: RunResult,
@@ -113,7 +117,12 @@ pub(super) fn drawn_settings(host: &mut dyn Host, request: &RunRequest) -> BTree
 
 /// Returns whether a run has panicked because it had no tokio runtime. Only its text sets such a panic apart, so an
 /// experiment decides: the run is repeated within an idle runtime and without one, and only the latter has the panic.
-fn lacks_runtime(host: &mut dyn Host, story: &Story, request: &RunRequest, result: &RunResult) -> bool {
+fn lacks_runtime(
+    host: &mut dyn Host,
+    story: &StoryDefinition,
+    request: &RunRequest,
+    result: &RunResult,
+) -> bool {
     let site = |run: &RunResult| {
         let panic = run.violation().filter(|violation| violation.kind() == ViolationKind::Panic);
         panic.map(|panic| (panic.place.clone(), run.events))
@@ -202,16 +211,16 @@ fn redirect_output(file: &File) {
 
 /// The host that has only the process of a command, and lets a function make each attempt.
 pub(super) struct InProcess<'a> {
-    pub(super) story_of: &'a dyn Fn(&RunRequest) -> Story,
-    pub(super) attempt: &'a dyn Fn(&Story, &RunRequest) -> RunAttempt,
+    pub(super) story_of: &'a dyn Fn(&RunRequest) -> StoryDefinition,
+    pub(super) attempt: &'a dyn Fn(&StoryDefinition, &RunRequest) -> RunAttempt,
 }
 
 impl Host for InProcess<'_> {
-    fn story(&mut self, request: &RunRequest) -> Result<Story, String> {
+    fn story(&mut self, request: &RunRequest) -> Result<StoryDefinition, String> {
         Ok((self.story_of)(request))
     }
 
-    fn attempt(&mut self, story: &Story, request: &RunRequest, mode: Mode) -> Option<RunAttempt> {
+    fn attempt(&mut self, story: &StoryDefinition, request: &RunRequest, mode: Mode) -> Option<RunAttempt> {
         (mode == Mode::Here).then(|| (self.attempt)(story, request))
     }
 }
@@ -219,7 +228,7 @@ impl Host for InProcess<'_> {
 /// The host of `check`: the process of a test, or forks of it.
 #[derive(Clone, Copy)]
 pub struct TestHost<'a> {
-    pub story: &'a Story,
+    pub story: &'a StoryDefinition,
     pub uses_forks: bool,
     /// Whether the seeds begin on threads, as they do once one has needed them.
     pub on_threads: bool,
@@ -230,7 +239,7 @@ pub struct TestHost<'a> {
 }
 
 impl<'a> TestHost<'a> {
-    pub fn new(story: &'a Story) -> Self {
+    pub fn new(story: &'a StoryDefinition) -> Self {
         Self { story, uses_forks: false, on_threads: false, only_examines: false, log: None }
     }
 
@@ -255,11 +264,11 @@ impl<'a> TestHost<'a> {
 }
 
 impl Host for TestHost<'_> {
-    fn story(&mut self, _: &RunRequest) -> Result<Story, String> {
+    fn story(&mut self, _: &RunRequest) -> Result<StoryDefinition, String> {
         Ok(self.story.clone())
     }
 
-    fn first_mode(&mut self, _: &Story, _: &RunRequest) -> Mode {
+    fn first_mode(&mut self, _: &StoryDefinition, _: &RunRequest) -> Mode {
         match (self.uses_forks && guard::COVERED, self.on_threads) {
             (false, _) => Mode::Here,
             (true, false) => Mode::Fork,
@@ -267,7 +276,7 @@ impl Host for TestHost<'_> {
         }
     }
 
-    fn attempt(&mut self, _: &Story, request: &RunRequest, mode: Mode) -> Option<RunAttempt> {
+    fn attempt(&mut self, _: &StoryDefinition, request: &RunRequest, mode: Mode) -> Option<RunAttempt> {
         if mode == Mode::Here {
             return Some(self.on_watched_thread(request, mode));
         }
@@ -288,7 +297,11 @@ impl Host for TestHost<'_> {
 }
 
 /// Makes a run in this process as if that were a fork, for a debugger.
-pub fn under_debugger(story: &Story, request: &RunRequest, on_threads: bool) -> Result<RunResult, String> {
+pub fn under_debugger(
+    story: &StoryDefinition,
+    request: &RunRequest,
+    on_threads: bool,
+) -> Result<RunResult, String> {
     let mode = if on_threads { Mode::Threads } else { Mode::Fork };
     let ran = guard::in_place_of_fork(|| run::attempt(story, &request.with_any_controls(), mode));
     ran.map(|attempt| attempt.result).map_err(|error| error.to_string())

@@ -11,7 +11,7 @@ use crate::outcome::{
     RunResult, StoryKind, excerpt,
 };
 use crate::run::{RunRequest, start};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::story::starts::SetupFaults;
 use crate::weather::conditions::Condition;
 
@@ -50,7 +50,7 @@ impl Rehearsed {
 
 impl<H: Host> Runner<H> {
     /// Gives a request the shared controls that it lacks. They come from the story without a planted bug or mutant.
-    pub(super) fn add_controls(&mut self, story: &Story, request: &mut RunRequest) {
+    pub(super) fn add_controls(&mut self, story: &StoryDefinition, request: &mut RunRequest) {
         let shared = |settings: &BTreeMap<String, String>, plan| {
             let mut shared = request.rehearsed(REHEARSAL_SEED, plan);
             shared.recipe.rules.settings.pinned.clone_from(&request.recipe.rules.settings.pinned);

@@ -18,7 +18,7 @@ use crate::run::branch::BootSnapshots;
 use crate::run::costs::CpuCosts;
 use crate::run::mode::{Mode, Need, RunAttempt};
 use crate::run::{self, Catalog, Recipe, RunRequest, STACK, STEP};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{from_bytes, os};
 
 /// The number of consecutive runs that must pass before a fork is reused. A run that fails in a reused fork is repeated in
@@ -63,7 +63,7 @@ impl WorkerHost {
         if has_forks {
             super::statics::watch();
         }
-        let has_trials = has_forks && stories.iter().any(Story::has_trials);
+        let has_trials = has_forks && stories.iter().any(StoryDefinition::has_trials);
         let output = if has_trials { HeldOutput::new().ok() } else { None };
         let in_fork = |message: &[u8]| {
             let (request, mode, holds_output) =
@@ -202,13 +202,13 @@ fn divergence(in_reused_fork: &RunResult) -> Failure {
 }
 
 impl Host for WorkerHost {
-    fn story(&mut self, request: &RunRequest) -> Result<Story, String> {
+    fn story(&mut self, request: &RunRequest) -> Result<StoryDefinition, String> {
         self.stories.story_of(request)
     }
 
     /// If the first step of seed 0 needs threads, as when it creates a process, all seeds skip their trials. The seed is
     /// fixed, so that the answer does not depend on the order of the runs.
-    fn first_mode(&mut self, story: &Story, request: &RunRequest) -> Mode {
+    fn first_mode(&mut self, story: &StoryDefinition, request: &RunRequest) -> Mode {
         if !story.has_trials() {
             return if self.runs_alone(request) { Mode::Fork } else { Mode::Here };
         }
@@ -223,7 +223,7 @@ impl Host for WorkerHost {
         if self.begins_on_threads[story.name()] { Mode::Threads } else { Mode::Trial }
     }
 
-    fn attempt(&mut self, story: &Story, request: &RunRequest, mode: Mode) -> Option<RunAttempt> {
+    fn attempt(&mut self, story: &StoryDefinition, request: &RunRequest, mode: Mode) -> Option<RunAttempt> {
         (self.on_attempt)(request);
         let here = || run::attempt(story, request, mode);
         let attempt = match mode {

@@ -12,7 +12,7 @@ use crate::outcome::{
     Measurement, MissingEvidence, RequestClass, RequestKind, Unrestarted, WorkingShare,
 };
 use crate::run::Recipe;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::SmallRng;
 use crate::weather::conditions::Condition;
 
@@ -83,11 +83,11 @@ fn result(request: &RunRequest, mut failures: Vec<Failure>) -> RunResult {
 
 /// Runs a request of a story file whose attempts `invent` makes up. Also returns its executions with faults.
 fn run(request: RunRequest, invent: impl Fn(&RunRequest) -> RunResult) -> (RunResult, Vec<RunResult>) {
-    let mut story = Story::new("story", "", |_| async {});
+    let mut story = StoryDefinition::new("story", "", |_| async {});
     story.kind = StoryKind::StoryFile;
     story.setup_faults = crate::story::starts::SetupFaults::InSomeSeeds;
     let executions = RefCell::new(Vec::new());
-    let attempt = &|_: &Story, request: &RunRequest| {
+    let attempt = &|_: &StoryDefinition, request: &RunRequest| {
         let run = invent(request);
         request.outputs.trace.iter().for_each(|path| fs::write(path, format!("{:?}", run.digest)).unwrap());
         // A run without controls is a rehearsal, or ends at its start.
@@ -236,7 +236,8 @@ fn the_failure_in_focus_comes_first_with_and_without_doubts() {
         let mut request = Recipe::of_seed("story", 2, None).request();
         request.recipe.focus = vec![stall(Verdict::Liveness).id()];
         let (merged, _) = run(request, |request| {
-            let failures = request.recipe.rehearsal.is_none().then(|| vec![crash(), stall(Verdict::Liveness)]);
+            let failures =
+                request.recipe.rehearsal.is_none().then(|| vec![crash(), stall(Verdict::Liveness)]);
             let mut run = result(request, failures.unwrap_or_default());
             run.examination.doubts.clone_from(&doubts);
             run

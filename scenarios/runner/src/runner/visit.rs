@@ -7,13 +7,13 @@ use super::attempts::InProcess;
 use super::{Runner, SeedRun};
 use crate::outcome::RunResult;
 use crate::run::{self, ObservedRun, RunRequest};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 
 impl ObservedRun {
     /// Runs the request as a worker would. `prepare` gets the simulator of each attempt that is no rehearsal.
     pub fn visit(
         &self,
-        story_of: &dyn Fn(&RunRequest) -> Option<Story>,
+        story_of: &dyn Fn(&RunRequest) -> Option<StoryDefinition>,
         prepare: &(dyn Fn(&mut Sim) + Sync),
     ) -> SeedRun {
         let story_of = &|request: &RunRequest| {
@@ -24,7 +24,7 @@ impl ObservedRun {
                 .and_then(|_| story_of(request))
                 .unwrap_or_else(|| self.story.clone())
         };
-        let attempt = &|story: &Story, request: &RunRequest| {
+        let attempt = &|story: &StoryDefinition, request: &RunRequest| {
             run::prepared(story, request, |sim| {
                 if request.recipe.rehearsal.is_none() {
                     prepare(sim)
@@ -37,7 +37,7 @@ impl ObservedRun {
     /// Runs the request with a new observer for each attempt, and prepares `repeat` to give the run of the result.
     pub fn settle(
         &mut self,
-        story_of: &dyn Fn(&RunRequest) -> Option<Story>,
+        story_of: &dyn Fn(&RunRequest) -> Option<StoryDefinition>,
         new_observer: &(dyn Fn() -> Box<dyn Observer> + Sync),
     ) -> RunResult {
         let SeedRun { request, result } = self.visit(story_of, &|_| observe_with(new_observer()));

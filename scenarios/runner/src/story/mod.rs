@@ -29,7 +29,7 @@ type StoryFn = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
 
 /// The function and the settings of a story. Users build it as the harness's `Story`, which documents the settings.
 #[derive(Clone)]
-pub struct Story {
+pub struct StoryDefinition {
     /// `system/what_happens`, or the path of a story file.
     pub name: &'static str,
     pub claim: &'static str,
@@ -77,26 +77,36 @@ enum ThreadPolicy {
     Never,
 }
 
-impl Story {
+impl StoryDefinition {
     /// Defines a story with the default settings. Panics if the name is not valid.
-    pub fn new<F, T>(name: &'static str, claim: &'static str, run: F) -> Story
+    pub fn new<F, T>(name: &'static str, claim: &'static str, run: F) -> StoryDefinition
     where
         F: Fn(Stage) -> T + Send + Sync + 'static,
         T: Future<Output = ()> + 'static,
     {
         stormglass_sim::race::compile_with::<F>();
-        Story::boxed(name, claim, std::any::type_name::<F>(), Arc::new(move |stage| Box::pin(run(stage))))
+        StoryDefinition::boxed(
+            name,
+            claim,
+            std::any::type_name::<F>(),
+            Arc::new(move |stage| Box::pin(run(stage))),
+        )
     }
 
-    /// The non-generic body of [`new`](Story::new), so that it is compiled once.
-    fn boxed(name: &'static str, claim: &'static str, function_path: &'static str, run: StoryFn) -> Story {
+    /// The non-generic body of [`new`](Self::new), so that it is compiled once.
+    fn boxed(
+        name: &'static str,
+        claim: &'static str,
+        function_path: &'static str,
+        run: StoryFn,
+    ) -> StoryDefinition {
         let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '/';
         assert!(
             !name.is_empty() && name.chars().all(is_valid),
             "`{name}` is not a valid name of a story: use lower-case letters, digits, `_` and `/`, as in \
              `system/what_happens`"
         );
-        Story {
+        StoryDefinition {
             name,
             claim,
             catches: Vec::new(),

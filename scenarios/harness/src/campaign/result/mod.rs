@@ -11,7 +11,7 @@ use super::format::{self, FORMAT, first_format};
 use super::{CampaignPlan, KnownFailures, Shard, StoryTally, build};
 use crate::outcome::{Verdict, is_default};
 use crate::run::source_coverage::{self, SourceCoverage};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, print_note};
 
 /// The result of a campaign, or of one shard of it.
@@ -153,8 +153,8 @@ impl CampaignResult {
     }
 
     /// Lists the assertions that no run reached, if the campaign ran all `stories` of this program often enough.
-    pub(crate) fn with_unreached(mut self, stories: &[Story]) -> CampaignResult {
-        let ran_enough = |story: &Story| {
+    pub(crate) fn with_unreached(mut self, stories: &[StoryDefinition]) -> CampaignResult {
+        let ran_enough = |story: &StoryDefinition| {
             self.stories.iter().any(|tally| tally.story == story.name() && tally.runs >= story.seeds_needed())
         };
         let is_whole = self.plan.is_whole() && self.is_complete() && self.plan.stormglass == build();
@@ -213,7 +213,7 @@ mod tests {
     fn result(shard: Option<Shard>, runs: [u64; 2]) -> CampaignResult {
         let names = ["kv/x", "kv/y"];
         let tallies = names.iter().zip(runs).map(|(name, runs)| {
-            let mut tally = StoryTally::new(&Story::new(name, "c", |_| async {}));
+            let mut tally = StoryTally::new(&StoryDefinition::new(name, "c", |_| async {}));
             for seed in 0..runs {
                 let held = RunResult::lost(name, seed, None, Verdict::Holds, Violation::new("", "", ""));
                 tally.count(&RunResult { failures: Vec::new(), ..held });
@@ -242,11 +242,12 @@ mod tests {
     fn a_campaign_of_all_stories_names_what_no_run_reached() {
         let never_called = || stormglass_sim::reachable!("a line that no story has");
         _ = never_called;
-        let story = |name| Story::from(crate::Story::new(name, "c", |_| async {}).min_seeds(1));
+        let story = |name| StoryDefinition::from(crate::Story::new(name, "c", |_| async {}).min_seeds(1));
         let all = [story("kv/x"), story("kv/y")];
         let line = format!("a line that no story has ({})", module_path!());
-        let names =
-            |runs, stories: &[Story]| result(None, runs).with_unreached(stories).unreached.contains(&line);
+        let names = |runs, stories: &[StoryDefinition]| {
+            result(None, runs).with_unreached(stories).unreached.contains(&line)
+        };
         assert!(names([1, 1], &all));
         assert!(!names([1, 0], &all), "more runs may reach it");
         assert!(!names([1, 1], &[all[0].clone(), story("kv/z")]), "the program has other stories");

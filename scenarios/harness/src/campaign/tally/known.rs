@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::campaign::{FailureRate, StoryTally};
 use crate::outcome::{Failure, ID_LENGTH, Remark, RunOptions, names_story_file};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::{CommandError, printable};
 
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl KnownFailures {
     }
 
     /// Adds the failures that a story lists itself.
-    pub(crate) fn with_those_of(mut self, story: &Story) -> Self {
+    pub(crate) fn with_those_of(mut self, story: &StoryDefinition) -> Self {
         self.entries.extend(story.known.iter().map(|id| KnownFailure {
             place: story.name().to_owned(),
             id: id.to_ascii_lowercase(),

@@ -23,7 +23,7 @@ use crate::outcome::{
     EventCounts, MissingEvidence, PhaseCosts, Remark, RunResult, Severity, StoryKind, Tested, Verdict,
     ViolationKind, is_default,
 };
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::printable;
 
 /// The percentage of inconclusive runs above which a story gets a warning.
@@ -118,7 +118,7 @@ pub(crate) struct StoryTally {
 }
 
 impl StoryTally {
-    pub(crate) fn new(story: &Story) -> StoryTally {
+    pub(crate) fn new(story: &StoryDefinition) -> StoryTally {
         StoryTally {
             story: story.name().into(),
             seen: story.expected().iter().map(|event| ((*event).to_owned(), 0)).collect_by_insert(),

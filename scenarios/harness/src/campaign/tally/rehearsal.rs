@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::campaign::{KnownFailures, Recipe, StoryTally};
 use crate::outcome::{Remark, RunResult, StoryKind, Verdict};
 use crate::runner::REHEARSAL_SEED;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 
 /// If the rehearsal gets stuck, the campaign still tries this many seeds, and gives up if none passes. The test may
 /// only need a fault, or other values of its settings, to make progress.
@@ -33,12 +33,12 @@ pub(crate) struct RehearsalSummary {
 }
 
 /// Returns whether a story may be a cluster test. For a Rust story, only a run can tell.
-pub(crate) fn is_possible(story: &Story) -> bool {
+pub(crate) fn is_possible(story: &StoryDefinition) -> bool {
     matches!(story.profile(), StoryKind::StoryFile | StoryKind::Linked)
 }
 
 /// Returns the recipe for a story's rehearsal, without a planted bug and with the story's known failures.
-pub(crate) fn recipe(story: &Story) -> Recipe {
+pub(crate) fn recipe(story: &StoryDefinition) -> Recipe {
     let rules = KnownFailures::default().with_those_of(story).rules(story.name());
     Recipe { rules, ..Recipe::of_seed(story.name(), REHEARSAL_SEED, None) }.into_rehearsal()
 }

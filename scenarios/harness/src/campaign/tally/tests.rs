@@ -3,7 +3,7 @@
 use super::*;
 use crate::outcome::Violation;
 
-fn story() -> Story {
+fn story() -> StoryDefinition {
     crate::Story::new("kv/x", "c", |_| async {}).sometimes("a retry").min_seeds(3).into()
 }
 
@@ -132,7 +132,7 @@ fn failures_of_the_corpus_count_only_for_the_verdict() {
 fn too_many_inconclusive_runs_make_a_story_undecided() {
     let inconclusive = |seed| RunResult { verdict: Verdict::Excused, ..held(seed) };
     for (count, verdict) in [(2, Verdict::Holds), (3, Verdict::Undecided)] {
-        let mut tally = StoryTally::new(&Story::new("kv/x", "c", |_| async {}));
+        let mut tally = StoryTally::new(&StoryDefinition::new("kv/x", "c", |_| async {}));
         for seed in 0..100 {
             tally.count(&if seed < count { inconclusive(seed) } else { held(seed) });
         }

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-use crate::story::Story;
+use crate::story::StoryDefinition;
 
 /// The name of the thread on which `main` runs.
 const MAIN: &str = "main";
@@ -37,7 +37,7 @@ pub(super) struct CheckCall {
 impl CheckCall {
     /// Describes the call that is about to run `story`, so that a re-executed test program can recognise it.
     #[track_caller]
-    pub(super) fn begin(story: &Story) -> Self {
+    pub(super) fn begin(story: &StoryDefinition) -> Self {
         let path = story.function_path;
         let thread = std::thread::current().name().map(str::to_owned);
         let earlier = RESULTS.with_borrow(Vec::clone);

@@ -15,7 +15,7 @@ use crate::campaign::{Campaign, CampaignEvent, CampaignPlan, Corpus, KnownFailur
 
 use crate::report;
 use crate::run::Catalog;
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::support::ci_log::inert;
 use crate::support::{CommandError, Stopwatch, print_note, printable};
 use crate::testing::seeds::{Seeds, is_replay};
@@ -35,7 +35,7 @@ pub(super) enum TestResult {
 }
 
 /// Runs a story until it fails: its saved findings, its rehearsal, its seeds, and then runs similar to the findings.
-pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, CommandError> {
+pub(super) fn run(story: &StoryDefinition, settings: &Settings) -> Result<TestResult, CommandError> {
     let began = Stopwatch::start();
     let mut pool = settings.limits.pool(cores());
     let known = KnownFailures::default().with_those_of(story);
@@ -133,7 +133,7 @@ fn plan(settings: &Settings, corpus: &Corpus) -> CampaignPlan {
 
 /// Reads the findings of a story from a folder that all tests share. Also returns a message for each finding of
 /// this program that no test replays. Warns of damaged files.
-fn read_corpus(folder: &Path, story: &Story) -> Result<(Corpus, Vec<String>), CommandError> {
+fn read_corpus(folder: &Path, story: &StoryDefinition) -> Result<(Corpus, Vec<String>), CommandError> {
     let paths = match Corpus::files(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         paths => paths.map_err(|error| CommandError::Usage(format!("{}: {error}", folder.display())))?,
@@ -169,7 +169,7 @@ fn is_named_after(file_name: &str, story: &str) -> bool {
 }
 
 /// Returns whether a saved finding belongs to the same test program as `story`, but to none of its tests.
-fn is_orphan(file_name: &str, finding: &SavedRun, story: &Story) -> bool {
+fn is_orphan(file_name: &str, finding: &SavedRun, story: &StoryDefinition) -> bool {
     let is_its_test = |name: String| name == finding.recipe.story || is_named_after(file_name, &name);
     finding.recipe.story.split('/').next() == story.name().split('/').next()
         && !registry::tests().any(|test| is_its_test(story_name(test.program.path)))

@@ -20,7 +20,7 @@ use self::channel::{BranchChannel, BranchReply, BranchRequest};
 pub(crate) use self::world::snapshot_before;
 pub(super) use self::world::{end_start, is_abandoned};
 use super::{Recipe, RunAttempt, RunRequest};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::story::context::SeedAndSchedule;
 
 /// The maximum number of boot snapshots that a worker keeps. It keeps at most one per story.
@@ -45,7 +45,7 @@ struct BootSnapshot {
 }
 
 /// Returns a key that is equal for requests that can share a boot snapshot, or `None` if this one can use none.
-fn sharing_key(story: &Story, request: &RunRequest) -> Option<String> {
+fn sharing_key(story: &StoryDefinition, request: &RunRequest) -> Option<String> {
     let has_output = request.files().next().is_some() || request.outputs.cores.is_some();
     if story.starts.is_none() || !request.may_branch || has_output || request.outputs.shows_logs {
         return None;
@@ -63,7 +63,7 @@ fn sharing_key(story: &Story, request: &RunRequest) -> Option<String> {
 
 impl BootSnapshots {
     /// Runs a request as a branch. Returns `None` if it must run from time 0.
-    pub(crate) fn run(&mut self, story: &Story, request: &RunRequest) -> Option<RunAttempt> {
+    pub(crate) fn run(&mut self, story: &StoryDefinition, request: &RunRequest) -> Option<RunAttempt> {
         let key = sharing_key(story, request)?;
         let slot = self.0.remove(&request.recipe.story).filter(|slot| slot.key == key);
         if self.0.len() == MAX_SNAPSHOTS {
@@ -93,7 +93,7 @@ impl BootSnapshots {
 /// decision from before the old snapshot. Returns the snapshot that has replied.
 fn ask_or_boot(
     slot: Option<SnapshotSlot>,
-    story: &Story,
+    story: &StoryDefinition,
     request: &RunRequest,
 ) -> Option<(BootSnapshot, BranchReply)> {
     let branch = BranchRequest {

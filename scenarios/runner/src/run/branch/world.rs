@@ -15,7 +15,7 @@ use stormglass_sim::{Seed, Sim, guard};
 use super::channel::{BranchChannel, BranchReply, BranchRequest};
 use crate::outcome::ViolationKind;
 use crate::run::{CompletedRun, RunRequest, STACK, perform};
-use crate::story::Story;
+use crate::story::StoryDefinition;
 use crate::story::context::SeedAndSchedule;
 use crate::support::os;
 
@@ -58,7 +58,12 @@ struct ForkedWorld {
 }
 
 /// Creates the world of `request` on a new thread, which answers `first` and all later requests from `parent`.
-pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, parent: BranchChannel) {
+pub(super) fn run(
+    story: &StoryDefinition,
+    request: &RunRequest,
+    first: BranchRequest,
+    parent: BranchChannel,
+) {
     let shared = SeedAndSchedule::shared(story, &request.recipe);
     let seed = shared.map_or(request.recipe.seed, |start| start.seed);
     let new_sim = |config| {
