@@ -1,7 +1,7 @@
 //! Executes one seed. Begin with the module `runner`, which turns a recipe into a result.
 //!
 #![doc = include_str!("../README.md")]
-#![allow(rustdoc::private_intra_doc_links, reason = "the hidden modules are documented for maintainers")]
+#![expect(rustdoc::private_intra_doc_links, reason = "the hidden modules are documented for maintainers")]
 
 pub mod cluster;
 pub mod weather;

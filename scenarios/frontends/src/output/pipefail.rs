@@ -74,7 +74,7 @@ fn read_from_host(path: &Path) -> Option<Vec<u8>> {
 /// Returns whether the program `name` writes into pipelines of a script, and the script tests its exit code in each.
 fn tests_stage(script: &str, name: &str) -> bool {
     let lines = script.lines().filter(|line| !line.trim_start().starts_with('#'));
-    // A script goes on after `audit | tee log && echo ok` by accident, so only `||` handles a failure.
+    // A script continues after `audit | tee log && echo ok` by accident, so only `||` handles a failure.
     let script = Vec::from_iter(lines).join("\n").replace("\\\n", " ").replace("||", OR);
     let is_tested = |(at, _): (usize, &str)| {
         let (before, after) = script.split_at(at);

@@ -166,7 +166,6 @@ mod tests {
     use super::super::Shard;
     use super::super::plan::tests::plan;
     use super::*;
-    use crate::Story;
 
     #[test]
     fn the_runs_that_are_done_are_known_after_a_restart() {

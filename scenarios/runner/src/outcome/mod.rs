@@ -1,6 +1,7 @@
 //! The types in which every front end returns the result of a run, and the exit code of each verdict. `verdict/mod.rs`
 //! decides the verdict.
 
+mod baseline;
 mod clue;
 mod code_site;
 mod controls;
@@ -49,16 +50,16 @@ pub use crate::faults::actions::ActionCounts;
 pub use crate::support::is_default;
 pub use crate::support::quotes::excerpt;
 pub use crate::support::quotes::{ErrorCounts, ErrorSource, QuotedError};
+pub(crate) use baseline::{
+    Baseline, Capability, DiskUse, Measurement, RequestKind, RoleCounts, WorkingShare,
+};
 pub use clue::Clue;
 pub use controls::{Answer, Controls, RehearsalPlan};
 pub use defects::is_memory_error;
 pub(crate) use details::{FailureDetails, SweptFault};
 pub(crate) use doubt::{Doubt, Unrestarted};
 pub use examination::RehearsalStep;
-pub(crate) use examination::{
-    Baseline, Capability, DiskUse, Examination, Measurement, RehearsalReport, RequestKind, RoleCounts,
-    WorkingShare,
-};
+pub(crate) use examination::{Examination, RehearsalReport};
 pub use exercised::{RunFeature, UsageCounts};
 pub(crate) use experiment::Experiment;
 pub use failure::Failure;

@@ -97,12 +97,10 @@ impl EndedRun<'_> {
         let remarks = throttled.chain(missing_points.map(|why| Remark::NoPreemptionPoints { why }));
         tested.notes.extend(remarks.map(|remark| once(remark.to_string())));
         tested.shared_starts.extend(self.shared_seed.map(|seed| seed.to_string()));
-        for script in &context.faults.log().scripts {
-            tested.strategies.extend(script.strategies.iter().cloned().map(once));
-        }
+        let mut faults = context.faults.take_log();
+        tested.strategies.extend(faults.scripts.iter().flat_map(|it| it.strategies.clone()).map(once));
 
         let (history, dispute) = (collected.history.take(), collected.dispute.take());
-        let mut faults = context.faults.take_log();
         faults.close(self.world.now);
         trace_end::add_faults(self.world.trace.as_mut(), &faults.entries, self.world.now);
         let mut outcome =

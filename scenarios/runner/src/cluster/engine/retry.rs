@@ -1,5 +1,5 @@
 //! The one loop of the checks that give a system time to recover. Each check brings a function that *measures* how the
-//! system does, and one that *judges* such a sample, usually against the rehearsal.
+//! system does, and one that decides whether such a sample is healthy, usually by comparing it with the rehearsal.
 //!
 //! Only the probes have their rounds in `recovery/probes.rs`, because recordings make them without a simulated world.
 

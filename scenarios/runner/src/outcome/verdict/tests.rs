@@ -48,10 +48,12 @@ fn record() -> RunRecord {
     for stage in ["call", "return"] {
         activity.add_operation(0, stage);
     }
-    let mut evidence = Evidence::default();
-    evidence.expects_faults = true;
-    evidence.ended_at = Duration::from_secs(60);
-    evidence.clients_finished_at = Some(Duration::from_secs(50));
+    let evidence = Evidence {
+        expects_faults: true,
+        ended_at: Duration::from_secs(60),
+        clients_finished_at: Some(Duration::from_secs(50)),
+        ..Evidence::default()
+    };
     RunRecord {
         extent: RunExtent::Complete,
         evidence,

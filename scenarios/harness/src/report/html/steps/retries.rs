@@ -15,7 +15,7 @@ pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], witness_value
         span.is_operation() && values(&span.text).iter().any(|value| witness_values.contains(value))
     };
     let mut operations = run.spans.iter().rev().filter(is_about_value);
-    let Some(Retry { first, last, value }) =
+    let Some(RetriedCall { first, last, value }) =
         operations.find_map(|span| find_retry(run, steps, span, witness_values))
     else {
         return;
@@ -42,7 +42,7 @@ pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], witness_value
 }
 
 /// Two steps with the same request, by index, and the value of the witness in it.
-struct Retry<'a> {
+struct RetriedCall<'a> {
     first: usize,
     last: usize,
     value: &'a str,
@@ -54,7 +54,7 @@ fn find_retry<'a>(
     steps: &[ReportStep],
     span: &Span,
     witness_values: &[&'a str],
-) -> Option<Retry<'a>> {
+) -> Option<RetriedCall<'a>> {
     let begin = steps.partition_point(|step| step.first < span.first);
     let end = steps.partition_point(|step| step.first <= span.last.unwrap_or(usize::MAX));
     let request_of = |step: usize| &run.messages.all[steps[step].messages[0]];
@@ -77,7 +77,7 @@ fn find_retry<'a>(
         let may_have_effect = answered.is_none_or(|event| event > next.sent)
             || answer_payload(request) == answer_payload(retry);
         if request.arrived.is_some() && is_same_request && may_have_effect {
-            return Some(Retry { first: pair[0], last, value: value_in(last)? });
+            return Some(RetriedCall { first: pair[0], last, value: value_in(last)? });
         }
     }
     None
