@@ -63,7 +63,7 @@ enum Part {
     Api,
     /// The packages, and the lock files of the separate workspaces
     Packages,
-    /// The tests of the simulator, the checker, the harness, and the stories of MapReduce, Raft and shardkv, as
+    /// The tests of the simulator, the checker, the runner, the harness, and the stories of MapReduce, Raft and shardkv, as
     /// `cargo test-core` runs them. With --since, all affected tests
     Core,
     /// The slow suites: long campaigns, the simulated kernel, the commands, real servers, the reports and the manual
