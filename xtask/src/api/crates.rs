@@ -62,8 +62,10 @@ impl Crates {
 }
 
 impl Crate {
+    /// Returns an item, unless it is marked as hidden and so no part of the API.
     fn item(&self, id: &str) -> Option<Item<'_>> {
-        self.json["index"].get(id).map(|json| Item { of: self, json })
+        let is_hidden = |json: &Value| json["attrs"].to_string().contains("doc(hidden)");
+        self.json["index"].get(id).filter(|json| !is_hidden(json)).map(|json| Item { of: self, json })
     }
 }
 

@@ -115,6 +115,8 @@ fn a_script_may_handle_a_failed_stage() {
         let script = script.replace("FLAKY", flaky);
         let Some(ran) = run("[[client]]\nname = 'c'\nrun = ['bash', 'c.sh']\n", &script) else { return };
         ran.code(code);
+        // A server's defect counts even if its script tests the exit code.
+        let code = if script.ends_with("| tee log || true") { 1 } else { code };
         run(&NODE.replace("'sh'", "'bash'"), &format!("{script}; echo up; sleep 999")).unwrap().code(code);
     }
 }

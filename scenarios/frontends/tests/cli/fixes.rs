@@ -145,7 +145,7 @@ fn a_corpus_measures_a_finding_or_is_undecided() {
     assert!(xml.contains("<failure message=\"undecided") && !xml.contains("<skipped"), "{xml}");
 
     // A bug that is listed as open, among all findings of earlier campaigns, needs no proof of a fix.
-    fs::write(folder.join("c.sh"), "exit 3").unwrap();
+    fs::write(folder.join("c.sh"), script(0, 3).replace("% 2", "% 1")).unwrap();
     let failed = call(folder, "fuzz s.toml --from 1 --seeds 1 --findings new -v");
     fs::write(folder.join("known"), crate::known::suggested_lines(&failed)).unwrap();
     fs::write(folder.join("c.sh"), "true").unwrap();

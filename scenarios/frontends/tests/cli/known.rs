@@ -137,7 +137,7 @@ fn a_clearly_higher_rate_fails_also_in_merged_shards() {
     let folder = folder.path();
     let fuzz = "fuzz s.toml --from 1 --seeds 16 --jobs 1";
     accept_all(folder, fuzz).stdout(" or more failures in 16 runs");
-    fs::write(folder.join("c.sh"), "exit 1").unwrap();
+    fs::write(folder.join("c.sh"), "exit $(($(od -An -N1 -tu1 /dev/urandom) < 256))").unwrap();
     call(folder, &format!("{fuzz} --known known")).code(1).stdout("clearly more frequent than");
     for shard in 1..=8 {
         call(folder, &format!("{fuzz} --known known --shard {shard}/8 --json {shard}")).code(0);
