@@ -8,7 +8,7 @@
 //!
 //! `inquiry.rs` chooses the later ones, and `merge.rs` keeps the evidence of all. Each choice follows from the request
 //! and the results so far, so caching rehearsals changes no result. An execution may itself take several
-//! [attempts](attempts).
+//! [attempts].
 
 mod attempts;
 mod controls;
