@@ -18,11 +18,11 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
-        part: [tidy, lint, api, packages, test, services, platforms]
+        part: [tidy, lint, api, packages, test, services, size, platforms]
         # A fixed version, so that a new lint does not fail an unrelated change.
         rust: ["1.95.0"]
         # Stormglass reads cargo's files and std's symbols, so the tests also run on the latest and the oldest Rust.

@@ -40,6 +40,9 @@ pub(crate) struct Ci {
     /// Fail if a test is skipped, unless xtask/src/ci/skips.rs allows it
     #[arg(long)]
     deny_skips: bool,
+    /// Leave out the tests of `end-to-end` that xtask/src/ci/slowest.txt lists
+    #[arg(long)]
+    skip_slowest: bool,
     /// The build on which the part `core` runs, unless --since is given
     #[arg(long, value_enum, default_value_t = Profile::Test, overrides_with = "profile")]
     profile: Profile,
@@ -140,7 +143,8 @@ impl Ci {
             (Part::EndToEnd, _) if self.since.is_none() => {
                 let workspace = Workspace::read()?;
                 self.tests(&split::long_tests(&workspace)).run_tests(skipped)?;
-                self.tests(&split::slow_tests(&workspace)).run_tests(skipped)?;
+                let filter = if self.skip_slowest { split::without_slowest_tests() } else { String::new() };
+                self.tests(&(split::slow_tests(&workspace) + &filter)).run_tests(skipped)?;
                 self.tests(&format!("{} --doc", split::core(&workspace))).run_tests(skipped)
             }
             (Part::Systems, Some(packages)) => self.test_systems(&packages, scope, skipped),
@@ -272,15 +276,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_script_of_ci_runs_every_part_and_denies_skips() {
-        let script = std::fs::read_to_string(crate::root().join(".ci/run")).unwrap();
-        let script = script.replace("cargo test-core --profile test", "cargo xtask ci core");
-        let names = script
-            .lines()
-            .filter_map(|line| line.strip_prefix("cargo xtask ci ")?.strip_suffix(" --deny-skips"))
-            .flat_map(str::split_whitespace);
-        let parts = Vec::from_iter(names.map(|name| Part::from_str(name, false).unwrap()));
-        let all = Part::value_variants().iter().copied().filter(|part| *part != Part::Test);
-        assert_eq!(parts, Vec::from_iter(all));
+    fn the_workflow_runs_every_part_and_the_script_denies_skips() {
+        let read = |file| std::fs::read_to_string(crate::root().join(file)).unwrap();
+        let workflow = read(".github/workflows/ci.yml");
+        let (names, _) = workflow.split_once("part: [").unwrap().1.split_once(']').unwrap();
+        let parts = Vec::from_iter(names.split(", ").map(|name| Part::from_str(name, false).unwrap()));
+        let ci = Ci { parts, since: None, deny_skips: true, skip_slowest: false, profile: Profile::Test };
+        assert!(Part::value_variants().iter().all(|part| ci.includes(*part)));
+        let script = read(".ci/run");
+        let calls = Vec::from_iter(script.lines().filter(|line| line.starts_with("cargo ")));
+        assert!(!calls.is_empty() && calls.iter().all(|line| line.ends_with(" --deny-skips")), "{calls:?}");
     }
 }

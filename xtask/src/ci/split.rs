@@ -91,6 +91,11 @@ pub(super) fn slow_tests(workspace: &Workspace) -> String {
     core(workspace) + &String::from_iter(targets)
 }
 
+/// Returns the arguments after [`slow_tests`] that leave out the tests which take the longest.
+pub(super) fn without_slowest_tests() -> String {
+    include_str!("slowest.txt").lines().fold(" --".to_owned(), |line, name| line + " --skip " + name)
+}
+
 /// Returns the `cargo test` arguments for the tests outside the core, except the `stories` target.
 ///
 /// They repeat the core's unit tests, which takes seconds. Leaving those packages out would change
