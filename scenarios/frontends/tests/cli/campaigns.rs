@@ -168,8 +168,6 @@ fn resumes_corpus() {
     for seed in 0..400 {
         let mut more = one.clone();
         (more["story"], more["seed"]) = (json!("rough/lingers"), json!(seed));
-        // A finding that lacks its failure would get thousands of similar runs.
-        more.as_object_mut().unwrap().remove("expected");
         fs::write(folder.path().join(format!("corpus/a-{seed}.json")), more.to_string()).unwrap();
     }
     interrupt(folder.path(), "fuzz rough/panics rough/lingers --from 100 --seeds 3 --corpus corpus --jobs 1");

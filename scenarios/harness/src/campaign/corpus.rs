@@ -124,8 +124,8 @@ impl Corpus {
             // A run that has reached a limit of CPU time or memory may stay below it by chance.
             let is_unrepeatable = finding.is_of_system_failure()
                 && finding.expected.as_ref().is_some_and(RunResult::is_cut_short);
-            if !recurs && (may_be_stale(finding) || is_unrepeatable || unexplained.is_some()) {
-                if is_open && lacks_rate(finding, path) && unexplained.is_none() {
+            if !recurs && (may_be_stale(finding) || is_unrepeatable) {
+                if is_open && lacks_rate(finding, path) {
                     self.skip(path, "its similar runs, since it is listed as known and has no failure rate");
                 } else {
                     self.waiting.push_back((kept.clone(), is_open));

@@ -107,6 +107,8 @@ fn follower_that_lags_behind_receives_a_snapshot() {
         assert!(first > 40, "{first}");
         assert!(cluster.queue(leader).status().unwrap().log_bytes < 2000);
         cluster.world.restart(cluster.node(follower));
+        // `converge` does not wait for a server that is still opening its log.
+        cluster.caught_up(leader, follower).await;
         cluster.converge().await;
         assert!(cluster.queue(follower).status().unwrap().snapshot > 40);
     });
