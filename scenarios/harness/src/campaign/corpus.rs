@@ -24,6 +24,9 @@ pub(crate) struct Corpus {
     pub(crate) findings: Vec<KeptFinding>,
     /// Whether the corpus is the folder into which a campaign saves all its findings. Otherwise its bugs count as fixed.
     pub(super) has_open_bugs: bool,
+    /// Whether a finding that its own build no longer fails gets similar runs. A campaign, whose corpus may be large,
+    /// is only undecided then.
+    pub(crate) retries_own_findings: bool,
     /// The number of findings whose story no longer exists. Findings of existing stories outside this campaign are no
     /// problem, since several campaigns may share a corpus.
     without_story: usize,
@@ -124,7 +127,8 @@ impl Corpus {
             // A run that has reached a limit of CPU time or memory may stay below it by chance.
             let is_unrepeatable = finding.is_of_system_failure()
                 && finding.expected.as_ref().is_some_and(RunResult::is_cut_short);
-            if !recurs && (may_be_stale(finding) || is_unrepeatable) {
+            let is_retried = self.retries_own_findings && unexplained.is_some();
+            if !recurs && (may_be_stale(finding) || is_unrepeatable || is_retried) {
                 if is_open && lacks_rate(finding, path) {
                     self.skip(path, "its similar runs, since it is listed as known and has no failure rate");
                 } else {

@@ -139,6 +139,7 @@ fn read_corpus(folder: &Path, story: &StoryDefinition) -> Result<(Corpus, Vec<St
         paths => paths.map_err(|error| CommandError::Usage(format!("{}: {error}", folder.display())))?,
     };
     let (mut corpus, mut notes, mut orphans) = (Corpus::default(), Vec::new(), Vec::new());
+    corpus.retries_own_findings = true;
     for path in paths {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let has_own_name = is_named_after(&name, story.name());
