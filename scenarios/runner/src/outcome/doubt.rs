@@ -44,7 +44,7 @@ impl Doubt {
     }
 
     /// Returns `Broken` if a rehearsal has done better, and `Healthy` if it has not, which dispels the doubt.
-    pub(crate) fn judge(&self, rehearsed: &Controls) -> Health {
+    pub(crate) fn check(&self, rehearsed: &Controls) -> Health {
         let does_better = match (self, &rehearsed.baseline) {
             (Self::Errors(after), Some(baseline)) => {
                 let before = baseline.load.iter().find(|before| before.class == after.class);

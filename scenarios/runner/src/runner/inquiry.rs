@@ -69,14 +69,14 @@ impl<H: Host> Inquiry<'_, H> {
             if plan != RehearsalPlan::default() || run.settings != run.controls.settings {
                 latest = rehearse(REHEARSAL_SEED, plan);
             }
-            !doubt.is_intrusion() && doubt.judge(&latest) != Health::Healthy
+            !doubt.is_intrusion() && doubt.check(&latest) != Health::Healthy
         });
         // Before an outage counts, the seed itself is rehearsed, with at least as much work.
         if !doubts.is_empty() {
             latest = rehearse(self.request.recipe.seed, with_work_of(run, doubts));
         }
         let is_unexamined =
-            |doubt: &&Doubt| [&latest, &run.controls].iter().all(|it| doubt.judge(it) == Health::NoEvidence);
+            |doubt: &&Doubt| [&latest, &run.controls].iter().all(|it| doubt.check(it) == Health::NoEvidence);
         self.has_unexamined_errors |= doubts.iter().any(is_unexamined);
         latest
     }
@@ -91,10 +91,10 @@ impl<H: Host> Inquiry<'_, H> {
             return None;
         }
         let own = self.settle(run, &mut intrusions().chain(shortfalls()).collect());
-        let has_intruded = intrusions().any(|doubt| doubt.judge(&own) == Health::Healthy);
+        let has_intruded = intrusions().any(|doubt| doubt.check(&own) == Health::Healthy);
         let demands_more = |one, other| {
             shortfalls()
-                .any(|doubt| doubt.judge(one) == Health::Broken && doubt.judge(other) != Health::Broken)
+                .any(|doubt| doubt.check(one) == Health::Broken && doubt.check(other) != Health::Broken)
         };
         let is_excused = has_intruded || own.baseline.is_some() && demands_more(shared, &own);
         let excuse = is_excused.then_some(Excuse::FailsWithoutFaultsToo { has_intruded });
@@ -125,7 +125,7 @@ impl<H: Host> Inquiry<'_, H> {
         doubts.retain(|doubt| matches!(doubt, Doubt::Errors(_)) && !is_final(run, None));
         doubts.retain(|doubt| !awaited.iter().any(|before| is_about(doubt, before)));
         let own = self.settle(run, &mut doubts);
-        doubts.retain(|doubt| doubt.judge(&own) == Health::Broken);
+        doubts.retain(|doubt| doubt.check(&own) == Health::Broken);
         let mut load = own.baseline.unwrap_or_default().load;
         load.retain(|before| doubts.iter().any(|doubt| is_about(doubt, before)));
         load

@@ -90,11 +90,11 @@ impl Phases {
             }
             Some(examiner.deciding_sample(&before.class).await)
         };
-        let judge = |after: &LoadSample| after.compared_with(before, Confidence::Verdict);
+        let check = |after: &LoadSample| after.compared_with(before, Confidence::Verdict);
         let mut retry = Retry::new(self.world, self.recovery_timeout(), FIRST_PAUSE, Backoff::Multiply(4));
         retry.deadline = since + self.recovery_timeout();
-        let last = retry.run(measure, |after| after.as_ref().map(judge) == Some(Health::Healthy)).await;
-        last.map_or(Health::Broken, |after| self.report_errors(before, &after, judge(&after)))
+        let last = retry.run(measure, |after| after.as_ref().map(check) == Some(Health::Healthy)).await;
+        last.map_or(Health::Broken, |after| self.report_errors(before, &after, check(&after)))
     }
 
     /// Records that a class of requests had more errors than without faults, unless it was seen to recover.
