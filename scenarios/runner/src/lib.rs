@@ -1,4 +1,4 @@
-//! Executes one seed. Begin with the module `runner`, which turns a recipe into a result.
+//! Runs a test with one seed. Start reading at `runner::Runner::run`, which turns a `Recipe` into a `RunResult`.
 //!
 #![doc = include_str!("../README.md")]
 #![expect(rustdoc::private_intra_doc_links, reason = "the hidden modules are documented for maintainers")]

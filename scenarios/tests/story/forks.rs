@@ -100,7 +100,7 @@ async fn leaves_its_folder(stage: Stage) {
     });
 }
 
-/// From seed 10 on, passes only in a fork that has run before.
+/// From seed 10 on, this passes only in a reused fork, whose working directory an earlier run has changed to `/`.
 #[story(seeds = 1, from = 1)]
 async fn needs_a_used_folder(stage: Stage) {
     let seed = stage.seed().0;

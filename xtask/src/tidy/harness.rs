@@ -1,5 +1,5 @@
-//! Keeps the runner and the harness readable: together they do not grow, each type has a name of its own, and the
-//! modules of each folder form layers.
+//! Three rules for the runner and the harness: their total number of lines has a limit, no two of their types have the
+//! same name, and the modules of a folder do not import each other in a circle.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Groups the failed runs of a program by failure, and keeps a finding of each. Seeds and sweeps share this.
+//! Groups the failed runs of `exec` by failure, and saves one finding for each failure, with and without `--faults`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

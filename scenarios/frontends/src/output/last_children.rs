@@ -26,7 +26,7 @@ struct Child {
     parent_pid: i32,
     input: Option<u64>,
     has_failed: bool,
-    /// Whether a shell has started it in order to examine its exit code or its output.
+    /// Whether a script uses this command as a test, by reading its exit code or its output.
     is_question: bool,
 }
 

@@ -11,8 +11,8 @@ use super::text::is_listed;
 pub(super) struct Pipelines {
     /// Maps the input pipe of each middle stage to its output pipe.
     next: BTreeMap<u64, u64>,
-    /// The input pipes of the last stages that have failed, or that test their input as `grep -q` does. The script
-    /// learns about that input from the exit code.
+    /// The pipes whose content decides the exit code of their pipeline, as in `./probe | grep -q ok`. Such a pipe leads
+    /// to a last stage that tests its input, or that has failed.
     examined: BTreeSet<u64>,
     /// The failed processes that no script has dealt with so far.
     failed: Vec<FailedWriter>,

@@ -13,7 +13,7 @@ pub struct Examination {
     pub rehearsal: RehearsalReport,
     /// What an execution with faults could not decide by itself.
     pub(crate) doubts: Vec<Doubt>,
-    /// The warnings about outages and excuses, which a later execution must not lose.
+    /// The warnings about outages and tolerated failures. The result keeps them if the seed is executed again.
     pub(crate) warnings: BTreeSet<String>,
     /// How often each operation that now fails has succeeded earlier. Those calls may have used up a resource.
     pub(crate) successes: BTreeMap<String, u64>,

@@ -22,7 +22,7 @@ pub(crate) const FORMAT: u32 = 2;
 /// What becomes of an unfinished job.
 pub(crate) enum Resumption {
     Continues,
-    /// It is the same job, but none of its work can be trusted. The string says why.
+    /// The job is the same, but its earlier results cannot be trusted, so all tasks run again. The string says why.
     RepeatsAll(String),
     /// The input with this path has changed or was removed since the job began.
     InputChanged(String),
@@ -36,7 +36,7 @@ struct Original {
     stamp: u64,
 }
 
-/// Compares `job` with the unfinished job in a directory. If they are the same, `job` takes over the earlier splits.
+/// Compares `job` with the unfinished job in a directory. If they match, `job` reuses that job's input splits.
 pub(crate) fn compare(
     job: &mut Job,
     split: u64,

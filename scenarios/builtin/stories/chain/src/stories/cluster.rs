@@ -40,7 +40,7 @@ impl Cluster {
     }
 
     /// Like [`new`](Cluster::new), but draws the number of servers from `counts`. The nodes run `run_master` and
-    /// `run_server`, so a story can choose the variants that check for a lost directory.
+    /// `run_server`, so a story can choose servers that refuse to start after they have lost their data directory.
     pub(super) fn running(
         stage: &Stage,
         counts: RangeInclusive<u64>,

@@ -39,7 +39,7 @@ impl Cluster {
     }
 
     /// Like [`new`](Cluster::new), but the nodes run `run_coordinator` and `run_participant`, so a story can choose the
-    /// variants that check for a lost directory.
+    /// servers that refuse to start after they have lost their data directory.
     pub(super) fn running(
         stage: &Stage,
         run_coordinator: RunServer<coordinator::Config>,
