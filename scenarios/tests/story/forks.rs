@@ -5,13 +5,14 @@ use std::hash::{BuildHasher, RandomState};
 use std::hint::black_box;
 use std::io::{BufRead, BufReader, Write};
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass::sim::{guard, time};
-use stormglass::{Stage, story};
+use stormglass::{Stage, Verdict, Violation, story};
 use stormglass_harness::internal::Recipe;
 
 /// Returns a time that depends on all that an earlier run could leave behind, and leaves more.
@@ -49,6 +50,10 @@ async fn linked(stage: Stage) {
 #[expect(clippy::disallowed_methods, reason = "the threads, files and timers of a process are simulated")]
 async fn crashing(stage: Stage) {
     let (world, seed) = (stage.world(), stage.seed().0);
+    if seed == 0 {
+        // No fork is reused for the three runs after one that has used the host.
+        guard::suspend(|| ());
+    }
     let node = world.process("node", move || async move {
         let block = black_box(vec![1_u8; 2 << 20]);
         let thread = std::thread::spawn(move || fingerprint(seed + block.leak().as_ptr().addr() as u64));
@@ -72,6 +77,32 @@ async fn crashing(stage: Stage) {
     assert!(seed % 25 != 10, "a failure of the story");
     stage.runs_indefinitely(node);
     print_fork(&stage);
+}
+
+/// Needs more threads than are spare, and more memory than the heap has in reserve.
+#[story(seeds = 1, workers = 2)]
+async fn restarts_often(stage: Stage) {
+    let node = stage.world().process("node", || async {
+        black_box(vec![1_u8; 500_000]).leak();
+        std::future::pending::<()>().await;
+    });
+    for _ in 0..20 {
+        time::sleep(fingerprint(stage.seed().0)).await;
+        stage.world().crash(node);
+        stage.world().restart(node);
+    }
+    stage.runs_indefinitely(node);
+    print_fork(&stage);
+}
+
+#[story]
+#[ignore = "part of other tests"]
+async fn always_fails(stage: Stage) {
+    time::sleep(fingerprint(stage.seed().0)).await;
+    print_fork(&stage);
+    stage.check_at_end(|| {
+        Some((Verdict::Safety, Violation::new("claim", "this story passes", "it has failed")))
+    });
 }
 
 /// Changes the host's state of its process, which no snapshot restores. It passes either way.
@@ -138,8 +169,12 @@ fn in_one_worker(story: &str, seeds: RangeInclusive<u64>) -> Option<Runs> {
 
 /// Does the same for seeds that may fail.
 fn with_failures(story: &str, seeds: impl IntoIterator<Item = u64>) -> Option<Runs> {
+    in_worker_of(&std::env::current_exe().unwrap(), story, seeds)
+}
+
+fn in_worker_of(program: &Path, story: &str, seeds: impl IntoIterator<Item = u64>) -> Option<Runs> {
     let folder = tempfile::tempdir().unwrap();
-    let mut command = Command::new(std::env::current_exe().unwrap());
+    let mut command = Command::new(program);
     command.args(["stormglass", "worker"]).current_dir(folder.path());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut worker = guard::with_fixed_addresses(|| command.spawn())?.unwrap();
@@ -188,12 +223,42 @@ fn runs_with_crashes_and_failures_are_the_same_in_reused_forks() {
     let Some(reused) = with_failures("crashing", 1..=500) else { return };
     assert_eq!(reused.failures, 30);
     assert!(BTreeSet::from_iter(&reused.forks).len() < 300, "{:?}", reused.forks);
-    // No fork is reused soon after a failure, so a failing seed precedes every third one.
     let seeds: Vec<u64> = (1..=500).collect();
-    let fresh = with_failures("crashing", seeds.chunks(3).flat_map(|three| [&[10], three].concat())).unwrap();
+    let fresh = with_failures("crashing", seeds.chunks(3).flat_map(|three| [&[0], three].concat())).unwrap();
     assert_eq!(BTreeSet::from_iter(&fresh.forks).len(), fresh.forks.len());
     let digests = fresh.digests.chunks(4).flat_map(|four| &four[1..]);
     assert_eq!(digests.cloned().collect::<Vec<_>>(), reused.digests);
+}
+
+#[test]
+#[cfg_attr(not(all(target_env = "gnu", target_arch = "x86_64")), ignore = "reuse depends on the platform")]
+fn runs_with_many_threads_or_with_one_failure_share_a_fork() {
+    for (story, failures) in [("restarts_often", 0), ("always_fails", 12)] {
+        let Some(runs) = with_failures(story, 1..=12) else { return };
+        assert_eq!((runs.forks.len(), runs.failures), (12, failures), "{story}");
+        assert!(BTreeSet::from_iter(&runs.forks).len() < 12, "{story}: {:?}", runs.forks);
+        assert_eq!(with_failures(story, [12]).unwrap().digests[0], runs.digests[11], "{story}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "only x86-64 has points in plain builds")]
+fn a_program_is_searched_for_points_once_and_again_when_it_has_changed() {
+    // Other tests use the file of this program at the same time, so this one runs a copy.
+    let folder = tempfile::tempdir().unwrap();
+    let (program, file) = (folder.path().join("deps/story"), folder.path().join("deps/story.points"));
+    std::fs::create_dir(folder.path().join("deps")).unwrap();
+    let copy = || Command::new("cp").arg(std::env::current_exe().unwrap()).arg(&program).status().unwrap();
+    let run = || {
+        let runs = in_worker_of(&program, "linked", [1])?;
+        Some((runs.digests, file.metadata().unwrap().modified().unwrap()))
+    };
+    assert!(copy().success());
+    let Some(first) = run() else { return };
+    assert_eq!(run().unwrap(), first);
+    assert!(copy().success());
+    let (digests, written) = run().unwrap();
+    assert!(digests == first.0 && written > first.1);
 }
 
 #[test]

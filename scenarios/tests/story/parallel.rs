@@ -127,6 +127,29 @@ async fn a_client_gets_the_lock_that_a_crashed_server_held(stage: Stage) {
     assert!(world.wait(client).await.is_success());
 }
 
+/// Passes only with one worker.
+#[story]
+#[ignore = "another test runs it"]
+async fn counts_workers(stage: Stage) {
+    let main = || assert!(std::thread::available_parallelism().unwrap().get() == 1, "several workers");
+    let server = stage.world().process("server", main);
+    if stage.seed().0 > 1000 {
+        stage.client("client", async {});
+    }
+    stage.world().wait(server).await;
+}
+
+#[test]
+fn most_seeds_of_one_process_have_several_workers_and_a_third_of_those_of_several_nodes() {
+    for (from, expected) in [("--from=1", 45..60), ("--from=1001", 10..30)] {
+        let (folder, story) = (tempfile::tempdir().unwrap(), "story/parallel/counts_workers");
+        let ran = run(folder.path(), &["stormglass", "fuzz", story, from, "--seeds=60", "--json=-"]);
+        let campaign: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
+        let failed = 60 - campaign["stories"][0]["holds"].as_u64().unwrap();
+        assert!(expected.contains(&failed), "{from}: {failed}");
+    }
+}
+
 fn fuzz(story: &str, options: &[&str]) -> Ran {
     let folder = tempfile::tempdir().unwrap();
     let story = format!("story/parallel/{story}");

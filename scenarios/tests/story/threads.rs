@@ -5,7 +5,7 @@
     reason = "code that does not know the simulator"
 )]
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
@@ -119,5 +119,46 @@ async fn nodes_have_their_own_thread_locals(stage: Stage) {
             sim::time::sleep(SECOND).await;
             assert_eq!(NAME.get(), name);
         });
+    }
+}
+
+/// The two kinds of variables with a destructor are those of a cache, such as hyper's of the date.
+#[story(seeds = 8)]
+async fn thread_locals_need_no_threads(stage: Stage) {
+    thread_local! {
+        static LAZY: RefCell<String> = RefCell::new("first".to_owned());
+        static CONSTANT: RefCell<String> = const { RefCell::new(String::new()) };
+    }
+    let append = |text| {
+        LAZY.with_borrow_mut(|it| it.push_str(text));
+        CONSTANT.with_borrow_mut(|it| it.push_str(text));
+        format!("{} {}", LAZY.with_borrow(String::clone), CONSTANT.with_borrow(String::clone))
+    };
+    assert_eq!(append("T"), "firstT T");
+    let node = stage.world().node("node", move || async move {
+        assert_eq!(append("a"), "firsta a");
+        sim::time::sleep(SECOND).await;
+        assert_eq!(append("b"), "firstab ab");
+    });
+    sim::time::sleep(SECOND / 2).await;
+    stage.world().crash(node);
+    stage.world().restart(node);
+    stage.world().wait(node).await;
+    assert_eq!(append("U"), "firstTU TU");
+    assert!(!has_threads().await);
+}
+
+#[test]
+fn a_verbose_campaign_names_what_needs_threads() {
+    for (story, line) in [
+        ("only_odd_seeds_block", "2 runs needed threads, which are slower, for "),
+        (
+            "a_node_reads_its_own_disk_with_std",
+            "4 runs needed threads, which are slower, for the system call `statx`",
+        ),
+        ("no_seed_has_a_trial_if_seed_0_begins_with_a_process", "which are slower, for a linked process"),
+    ] {
+        let (folder, story) = (tempfile::tempdir().unwrap(), format!("story/threads/{story}"));
+        run(folder.path(), &["stormglass", "fuzz", &story, "--from=0", "--seeds=4", "-v"]).has(0, &[line]);
     }
 }

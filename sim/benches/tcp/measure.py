@@ -25,12 +25,17 @@ ROWS = [
     Row("HTTP/2", "madsim", "madsim_http2"),
     Row("HTTP/2", "linked processes, 1 to 4 workers (default)", "linked_http2"),
     Row("HTTP/2", "linked processes, 1 worker", "linked_http2", "one_worker"),
+    Row("HTTP/2", "native nodes", "native_http2"),
+    Row("HTTP/2", "native nodes, with `native = true`", "native_http2", "declared"),
+    Row("HTTP/2", "turmoil", "turmoil_http2"),
     Row("TCP", "madsim", "madsim"),
     Row("TCP", "linked processes, 1 to 4 workers (default)", "linked"),
     Row("TCP", "linked processes, 1 worker", "linked", "one_worker"),
     Row("TCP", "native nodes", "native"),
     Row("TCP", "native nodes, with `native = true`", "native", "declared"),
     Row("TCP", "turmoil", "turmoil"),
+    Row("the README's store, corrected", "a linked process", "readme", "no_write_is_lost"),
+    Row("the raft-rs tutorial", "machines", "raft_rs", "clients_see_one_copy"),
 ]
 
 
@@ -45,7 +50,7 @@ def run(command, variables):
 def build(tools, profile, folder):
     """Builds the tests of these tools, and returns their executables by target."""
     command = ["cargo", "test", "-q", "--no-run", "--message-format=json-render-diagnostics"]
-    command += ["--features", ",".join(["http2", *tools]), "--target-dir", folder / profile, *PROFILES[profile]]
+    command += ["--features", ",".join(["http2", "raft", *tools]), "--target-dir", folder / profile, *PROFILES[profile]]
     output, seconds = run(command, {"RUSTFLAGS": "--cfg madsim"})
     print(f"\nprofile {profile}: built in {seconds:.0f} s\n", flush=True)
     messages = map(json.loads, output.splitlines())
@@ -66,15 +71,15 @@ def compare(executables, seeds, rounds):
     print("| program | runs on | ms per seed | range | times madsim |\n| --- | --- | ---: | ---: | ---: |")
     for row, samples in times.items():
         median = statistics.median(samples)
-        ratio = f"{median / peers[row.program]:.2f}" if peers else ""
+        ratio = f"{median / peers[row.program]:.2f}" if row.program in peers else ""
         print(f"| {row.program} | {row.runs_as} | {median:.1f} | {min(samples):.1f} to {max(samples):.1f} | {ratio} |")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path, help="a folder for the builds")
-    tools = ["stormglass", "madsim"]
-    parser.add_argument("--tools", nargs="+", choices=[*tools, "turmoil"], default=tools)
+    tools = ["stormglass", "madsim", "turmoil"]
+    parser.add_argument("--tools", nargs="+", choices=tools, default=tools)
     parser.add_argument("--profiles", nargs="+", choices=PROFILES, default=["tutorial"])
     parser.add_argument("--seeds", type=int, default=100)
     parser.add_argument("--rounds", type=int, default=5)

@@ -238,8 +238,10 @@ impl WorldState {
             return;
         }
         let state = &mut self.nodes[node.index()];
-        *state.observed.sends.entry(state.starts).or_default() += 1;
-        if self.event_waiters.is_used {
+        let (sends, start) = (&mut state.observed.sends, state.starts as usize);
+        sends.resize(sends.len().max(start + 1), 0);
+        sends[start] += 1;
+        if !self.event_waiters.waiting.is_empty() {
             // Hash the size on a logarithmic scale, so that messages of similar size count as
             // similar events. Each bucket spans a factor of about 1.4.
             let shape = mix(bytes.saturating_mul(bytes).checked_ilog2().unwrap_or(0).into());

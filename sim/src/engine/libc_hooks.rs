@@ -29,7 +29,10 @@ fn in_world<R>(fallback: R, f: impl FnOnce(&ThreadContext) -> R) -> R {
 /// Counts a call that takes no virtual time. A step that repeats such calls endlessly is busy-waiting for
 /// something that cannot happen. Unwinding through the caller's C frame is impossible, so the process aborts.
 fn count(context: &ThreadContext) {
-    guard::trial::abandon_if(|| context.untimed_calls.get() > SPIN_READINGS);
+    guard::trial::abandon_if(
+        || context.untimed_calls.get() > SPIN_READINGS,
+        &"a loop that waits for the clock",
+    );
     if context.exceeds_untimed_calls() {
         report::never_returns();
     }

@@ -2,10 +2,11 @@
 //!
 //! Native nodes share the statics of the test, which is fast, and lets the test observe them. An ordinary run therefore
 //! only notes which variables have changed when a node restarts. The harness then repeats it with [`PrivateStatics`].
+//! In a trial, where all nodes share one thread, they always have copies of its thread-local variables.
 #![expect(unsafe_code, reason = "static variables are read and written by their addresses")]
 
 use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::OnceLock;
@@ -73,32 +74,48 @@ pub struct PrivateStatics {
 pub(crate) struct NativeStatics {
     /// The variables that had changed when a native node restarted.
     pub(crate) survivors: BTreeSet<&'static str>,
-    copies: Option<Copies>,
+    /// Whether nodes have [`PrivateStatics`].
+    has_private: bool,
+    copies: Copies,
 }
 
+/// The variables of which each native node has a copy.
 struct Copies {
-    variables: Vec<&'static Variable>,
-    resets: bool,
+    variables: Vec<Copied>,
     /// The node whose values are in place.
     active: NodeId,
-    /// The values of the others. A node that is missing has the first ones.
-    values: BTreeMap<NodeId, Vec<Vec<u8>>>,
+    /// For each node, the bytes of all variables. Those of the active node are outdated.
+    values: Vec<Vec<u8>>,
+}
+
+struct Copied {
+    address: usize,
+    first: &'static [u8],
+    /// Whether a restart gives it its first value again.
+    resets: bool,
 }
 
 impl NativeStatics {
     pub(crate) const fn new() -> Self {
-        Self { survivors: BTreeSet::new(), copies: None }
+        let copies = Copies { variables: Vec::new(), active: NodeId::WORLD, values: Vec::new() };
+        Self { survivors: BTreeSet::new(), has_private: false, copies }
     }
 
-    pub(crate) fn make_private(&mut self, private: &PrivateStatics) {
-        let variables = watched().filter(|it| private.names.iter().any(|name| name == it.name)).collect();
-        self.copies = Some(Copies {
-            variables,
-            resets: private.resets,
-            active: NodeId::WORLD,
-            values: BTreeMap::new(),
-        });
+    pub(crate) fn make_private(&mut self, PrivateStatics { names, resets }: &PrivateStatics) {
+        self.has_private = true;
+        for Variable { address, first, .. } in watched().filter(|it| names.iter().any(|name| name == it.name))
+        {
+            self.copies.variables.push(Copied { address: *address, first, resets: *resets });
+        }
     }
+}
+
+/// Gives each start of a native node its own values of these thread-local variables, as if it had its own thread.
+/// Each is given by its address and its first value. Call it before the first step of a world, in a fork.
+#[cfg(has_kernel)]
+pub(crate) fn copy_thread_locals(variables: impl Iterator<Item = (usize, &'static [u8])>) {
+    let copied = variables.map(|(address, first)| Copied { address, first, resets: true });
+    with_world(|world| world.native_statics.copies.variables.extend(copied));
 }
 
 fn watched() -> impl Iterator<Item = &'static Variable> {
@@ -106,18 +123,26 @@ fn watched() -> impl Iterator<Item = &'static Variable> {
 }
 
 impl Copies {
+    /// Calls `act` with each variable, and with the bytes that a node has for it.
+    fn for_each(&mut self, node: NodeId, act: impl Fn(&Copied, &mut [u8])) {
+        let mut rest = &mut self.values[node.index()][..];
+        for variable in &self.variables {
+            act(variable, rest.split_off_mut(..variable.first.len()).expect("a node has all variables"));
+        }
+    }
+
     /// Puts the values of `node` in place. Returns the node whose values were there.
     fn switch_to(&mut self, node: NodeId) -> NodeId {
-        self.values.insert(self.active, self.variables.iter().map(|it| it.value().to_vec()).collect());
-        let values = self.values.get(&node);
-        for (index, variable) in self.variables.iter().enumerate() {
-            let value = values.map_or(&variable.first, |values| &values[index]);
-            // SAFETY: the variable is writable and has this size, and no other thread runs. A reference that one node has
-            // passed to another may now see a value that it does not expect, so only a fork has copies.
-            unsafe {
-                std::ptr::copy_nonoverlapping(value.as_ptr(), variable.address as *mut u8, value.len())
-            };
+        // A variable may belong to the allocator, so nothing is allocated between saving and loading.
+        while self.values.len() <= node.index() {
+            self.values.push(self.variables.iter().flat_map(|it| it.first).copied().collect());
         }
+        // SAFETY: the variable is writable and has this size, and no other thread runs. A reference that one node has
+        // passed to another may now see a value that it does not expect, so only a fork has copies.
+        let in_place =
+            |it: &Copied| unsafe { std::slice::from_raw_parts_mut(it.address as *mut u8, it.first.len()) };
+        self.for_each(self.active, |variable, saved| saved.copy_from_slice(in_place(variable)));
+        self.for_each(node, |variable, saved| in_place(variable).copy_from_slice(saved));
         std::mem::replace(&mut self.active, node)
     }
 }
@@ -129,7 +154,7 @@ pub(crate) struct StaticsInPlace {
 
 impl Drop for StaticsInPlace {
     fn drop(&mut self) {
-        with_world(|world| world.native_statics.copies.as_mut().map(|it| it.switch_to(self.previous)));
+        with_world(|world| world.native_statics.copies.switch_to(self.previous));
     }
 }
 
@@ -144,19 +169,21 @@ impl WorldState {
         if !self.is_native(node) {
             return None;
         }
-        let Some(copies) = &mut self.native_statics.copies else {
-            if self.nodes[node.index()].starts > 1 {
-                self.native_statics
-                    .survivors
-                    .extend(watched().filter(|it| it.has_changed()).map(|it| it.name));
-            }
-            return None;
-        };
-        // The node may be restarting itself, so its values must first leave their place.
-        let previous = copies.switch_to(NodeId::WORLD);
-        if copies.resets {
-            copies.values.remove(&node);
+        let NativeStatics { survivors, has_private, copies } = &mut self.native_statics;
+        if !*has_private && self.nodes[node.index()].starts > 1 {
+            survivors.extend(watched().filter(|it| it.has_changed()).map(|it| it.name));
         }
+        if copies.variables.is_empty() {
+            return None;
+        }
+        // The node may be restarting itself, so its values must leave their place before they are reset.
+        let previous = copies.switch_to(node);
+        copies.switch_to(NodeId::WORLD);
+        copies.for_each(node, |variable, saved| {
+            if variable.resets {
+                saved.copy_from_slice(variable.first);
+            }
+        });
         copies.switch_to(node);
         Some(StaticsInPlace { previous })
     }
@@ -164,7 +191,11 @@ impl WorldState {
     /// Makes a task run with the copies of its node, if nodes have any.
     #[inline]
     pub(crate) fn with_statics(&self, node: NodeId, task: Pin<Box<dyn Runnable>>) -> Pin<Box<dyn Runnable>> {
-        if self.native_statics.copies.is_some() { Box::pin(TaskWithCopies { node, task }) } else { task }
+        if self.native_statics.copies.variables.is_empty() {
+            task
+        } else {
+            Box::pin(TaskWithCopies { node, task })
+        }
     }
 }
 
@@ -182,8 +213,8 @@ impl Future for TaskWithCopies {
             return self.task.as_mut().poll(cx);
         }
         CONTEXT.with(statics::restore);
-        let previous = with_world(|world| Some(world.native_statics.copies.as_mut()?.switch_to(self.node)));
-        let _in_place = previous.map(|previous| StaticsInPlace { previous });
+        let _in_place =
+            StaticsInPlace { previous: with_world(|it| it.native_statics.copies.switch_to(self.node)) };
         self.task.as_mut().poll(cx)
     }
 }

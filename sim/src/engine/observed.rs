@@ -72,9 +72,9 @@ pub(crate) struct Observed {
     pub(crate) has_served_calls: bool,
     /// Whether the test has started a task on the node.
     pub(crate) has_task_of_test: bool,
-    /// The number of TCP writes and datagrams sent to other nodes, keyed by how many times the node
+    /// The number of TCP writes and datagrams sent to other nodes, indexed by how many times the node
     /// had been started at the time.
-    pub(crate) sends: std::collections::BTreeMap<u64, u64>,
+    pub(crate) sends: Vec<u64>,
     pub(crate) last_change: Option<super::events::LastChange>,
     /// The virtual time at which the node last started. Starting also resets the four flags below.
     pub(crate) started_at: u64,

@@ -46,7 +46,10 @@ pub(crate) fn install() {
 fn record(info: &PanicHookInfo<'_>) {
     guard::Needs::record(|needs| needs.has_panicked = true);
     let message = message(info.payload());
-    guard::trial::abandon_if(|| lacks_runtime(&message) || lacks_driver(&message));
+    guard::trial::abandon_if(
+        || lacks_runtime(&message) || lacks_driver(&message),
+        &"a timer or a socket of tokio",
+    );
     // std panics again before it aborts. The first panic is the reason.
     if ABORTS.contains(&message.as_str()) && NOTE.with_borrow(Option::is_some) {
         if message == DOUBLE_PANIC {

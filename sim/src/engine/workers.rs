@@ -6,8 +6,12 @@ use super::WorldState;
 use crate::NodeId;
 use crate::model::random::{DecisionKind, Overrides, StreamName, name_hash, scale};
 
-/// The numbers of workers from which a seed draws. Some bugs need a task that blocks the only worker.
-const COUNTS: [u64; 8] = [1, 1, 2, 2, 2, 2, 3, 4];
+/// The numbers of workers from which a test of one process draws. Races are what it can find, but some bugs need a task
+/// that blocks the only worker.
+const COUNTS_ALONE: &[u64] = &[1, 2, 2, 2, 2, 2, 3, 4];
+
+/// The same for a test of several nodes. Most of its bugs need faults rather than races, and one worker costs less.
+const COUNTS_AMONG_NODES: &[u64] = &[1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 3, 4];
 
 /// The environment variable from which tokio takes its default number of workers.
 pub(crate) const VARIABLE: &str = "TOKIO_WORKER_THREADS";
@@ -61,16 +65,19 @@ impl Workers {
 }
 
 impl WorldState {
-    /// Draws the number of workers before the first process, unless the test or its environment has fixed it. One worker is
-    /// the calm value.
-    pub(crate) fn draw_workers(&mut self) {
+    /// Returns the number of workers. Unless the test or its environment has fixed it, it is drawn when the first process
+    /// begins to run. By then the test has created the nodes with which it starts. One worker is the calm value.
+    pub(crate) fn draw_workers(&mut self) -> Option<usize> {
         if self.workers.count.is_none() && workers_in_environment().is_none() {
             let name = Overrides::WORKERS;
             let stream = self.chance.open(name_hash(name), || StreamName::Named(name));
-            let draw = |bits| COUNTS[scale(bits, COUNTS.len() as u64) as usize];
+            // The first node stands for the test.
+            let counts = if self.nodes.len() > 2 { COUNTS_AMONG_NODES } else { COUNTS_ALONE };
+            let draw = |bits| counts[scale(bits, counts.len() as u64) as usize];
             let count = self.chance.decide(stream, DecisionKind::Below, 1, draw);
             self.workers.count = Some(count.clamp(1, 64) as usize);
             self.workers.is_drawn = true;
         }
+        self.workers.count
     }
 }

@@ -2,7 +2,7 @@
 
 use std::hash::RandomState;
 use std::hint::black_box;
-use std::panic::resume_unwind;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
 
 use super::{HASH_SEED, Restored, ThreadRole, unguarded};
@@ -21,10 +21,12 @@ pub fn on_fresh_thread<R: Send>(hash_seed: u64, stack_size: usize, f: impl FnOnc
         thread::scope(|scope| {
             let started = builder(stack_size).spawn_scoped(scope, move || {
                 fix_hash_keys(hash_seed);
-                f()
+                let result = catch_unwind(AssertUnwindSafe(f));
+                super::trial::forget_thread_locals();
+                result
             });
             match started {
-                Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                Ok(thread) => thread.join().flatten().unwrap_or_else(|panic| resume_unwind(panic)),
                 Err(error) => {
                     panic!("cannot start a thread with {stack_size} bytes of stack for a world: {error}")
                 }

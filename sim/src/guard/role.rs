@@ -96,7 +96,7 @@ pub fn inside<R>(f: impl FnOnce() -> R) -> R {
 /// test code that needs the host. The previous state is restored afterwards, even after a panic.
 pub fn suspend<R>(f: impl FnOnce() -> R) -> R {
     // A trial that is abandoned later would repeat the effects on the host.
-    super::trial::abandon();
+    super::trial::abandon(&"`guard::suspend`");
     super::progress::forbid_reuse();
     unguarded(f)
 }

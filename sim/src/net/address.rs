@@ -27,6 +27,7 @@ pub enum Target {
 }
 
 impl From<SocketAddr> for Target {
+    #[inline]
     fn from(address: SocketAddr) -> Self {
         Target::Address(address)
     }

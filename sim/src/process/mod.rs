@@ -48,7 +48,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use crate::engine::property::found;
-use crate::engine::{WorldState, panics, with_world, workers};
+use crate::engine::{panics, with_world, workers};
 use crate::linux::linked;
 use crate::world::IntoExit;
 use crate::{FindingKind, NodeId, World, guard};
@@ -115,7 +115,7 @@ where
     F: Future<Output: 'static> + 'static,
 {
     assert!(guard::is_fork(), "{NEEDS_FORK}");
-    guard::trial::abandon();
+    guard::trial::abandon(&"a call of `on_threads`");
     linked::on_threads(test)
 }
 
@@ -147,7 +147,7 @@ pub const NO_EXECUTABLES: &str = "executables as nodes need Linux on x86-64 or a
 #[doc(hidden)]
 pub use linked::point;
 #[doc(hidden)]
-pub use linked::prepare_fork_server;
+pub use linked::{dismiss_threads, prepare_fork_server};
 
 /// The prefix of the line that lists the unsupported features that a failed executable tried to
 /// use. The simulator appends this line to the executable's output.
@@ -281,8 +281,7 @@ impl World {
             guard::Needs::record(|needs| needs.fork = true);
             std::panic::panic_any(NEEDS_FORK);
         }
-        guard::trial::abandon();
-        guard::unguarded(|| with_world(WorldState::draw_workers));
+        guard::trial::abandon(&"a linked process");
         if let Some(count) = with_world(|world| world.workers.fixed()) {
             options.set_default(workers::VARIABLE, count.to_string());
         }

@@ -55,6 +55,10 @@ impl ForkServer {
         match *self {}
     }
 
+    pub fn cause_of_exit(&self) -> Option<String> {
+        match *self {}
+    }
+
     pub fn cpu_time(&self) -> Duration {
         match *self {}
     }
@@ -134,7 +138,9 @@ pub(crate) mod trial {
     /// Does nothing.
     pub fn end_trial() {}
 
-    pub(crate) fn abandon() {}
+    pub(crate) fn abandon(_: &dyn std::fmt::Display) {}
 
-    pub(crate) fn abandon_if(_: impl FnOnce() -> bool) {}
+    pub(crate) fn abandon_if(_: impl FnOnce() -> bool, _: &dyn std::fmt::Display) {}
+
+    pub(crate) fn forget_thread_locals() {}
 }

@@ -15,6 +15,9 @@ pub extern "C" fn point() {}
 /// Does nothing.
 pub fn prepare_fork_server() {}
 
+/// Does nothing.
+pub fn dismiss_threads() {}
+
 pub(crate) mod deadlock {
     pub(crate) fn has_threads() -> bool {
         false

@@ -67,7 +67,7 @@ impl World {
     /// Returns how many TCP writes and datagrams a node sent to other nodes after it was started
     /// for the `start`-th time, and before it was restarted.
     pub fn sends(self, node: NodeId, start: u64) -> u64 {
-        with_world(|world| world.nodes[node.index()].observed.sends.get(&start).copied().unwrap_or(0))
+        with_world(|world| world.nodes[node.index()].observed.sends.get(start as usize).copied().unwrap_or(0))
     }
 
     /// Returns whether [`hold`](World::hold) is holding back the messages from one node to another.

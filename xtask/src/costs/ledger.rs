@@ -32,10 +32,12 @@ struct LedgerStory {
     seeds: u32,
 }
 
-const STORIES: [LedgerStory; 5] = [
+const STORIES: [LedgerStory; 7] = [
     LedgerStory { name: "paxos/three", c_source: None, seeds: 48 },
     LedgerStory { name: "files/linked", c_source: None, seeds: 16 },
     LedgerStory { name: "files/embedded", c_source: None, seeds: 16 },
+    LedgerStory { name: "tcp/native", c_source: None, seeds: 16 },
+    LedgerStory { name: "tcp/linked", c_source: None, seeds: 24 },
     LedgerStory { name: "raft", c_source: Some("src/kv.c"), seeds: 16 },
     LedgerStory { name: "followers", c_source: Some("store.c"), seeds: 16 },
 ];
@@ -85,7 +87,8 @@ fn measure(program: &Path) -> Result<String, String> {
     for story in &STORIES {
         let costs = story.run(program).map_err(|error| format!("{}: {error}", story.name))?.costs;
         for phase in PHASES {
-            let counts = costs.get(phase).ok_or(format!("{} has no {phase}", story.name))?;
+            // A story without a storm has only a start.
+            let Some(counts) = costs.get(phase) else { continue };
             let counts = COLUMNS.map(|column| counts[column].to_string()).join("\t");
             text += &format!("{}\t{phase}\t{counts}\n", story.name);
         }

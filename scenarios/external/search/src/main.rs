@@ -2,6 +2,7 @@
 //! clients see, so that most planted bugs are hard to find. The ledger of costs uses this program too.
 
 mod file_store;
+mod tcp;
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -31,7 +32,9 @@ fn main() -> ExitCode {
         Story::new("chain/five", CLAIM, |stage| on_chain(stage, 5)),
     ];
     let stories = [of_paxos.map(with_bugs::<paxos::bugs::Bug>), of_chain.map(with_bugs::<chain::bugs::Bug>)];
-    stormglass_frontends::cli([stories.concat(), file_store::stories().into()].concat())
+    stormglass_frontends::cli(
+        [stories.concat(), file_store::stories().into(), tcp::stories().into()].concat(),
+    )
 }
 
 fn with_bugs<B: Known>(story: Story) -> Story {

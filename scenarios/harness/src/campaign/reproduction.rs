@@ -13,7 +13,7 @@ const MARGIN: f64 = 3.0;
 
 /// The revision of the simulation. Raise it with any change of the models, faults or checks that may make a failure
 /// rarer: the rates that findings of other revisions store do not count, so that the upgrade is not taken for a fix.
-pub(super) const REVISION: u32 = 8;
+pub(super) const REVISION: u32 = 9;
 
 /// How often a finding's failure reproduces. The default value means that this was not measured.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -223,6 +223,9 @@ pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
             values.iter().map(|(value, count)| format!("{value} ({} of {})", count.failed, count.runs));
         lines.push(format!("failed runs by {name}: {}", counts.collect::<Vec<_>>().join(", ")));
     }
+    for (cause, runs) in &tally.tested.threads {
+        lines.push(format!("{} needed threads, which are slower, for {cause}", counted(*runs, "run")));
+    }
     if let starts @ 1.. = tally.tested.shared_starts.len() {
         let bound = if starts == Tested::MAX_STARTS { "at least " } else { "" };
         lines.push(format!("the runs started from {bound}{}", counted(starts as u64, "boot snapshot")));

@@ -1,6 +1,7 @@
 //! Runs the user's functions for one client. They get a task of their own, because a timeout cannot interrupt a call
 //! that blocks its thread. Such a call is abandoned with its task.
 
+use std::any::Any;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -14,13 +15,15 @@ use stormglass_sim::task;
 use stormglass_sim::time::timeout;
 
 use super::engine::{ErrorSource, OpEnding};
+use super::workload::erased::{AnyOp, AnyReply, typed, typed_mut};
 use crate::support::span;
 
 /// The extra time that a task gets to report a timeout. If it does not, it counts as blocked.
 const GRACE: Duration = Duration::from_millis(1);
 
-type Connect<C> = Box<dyn Fn(u64) -> LocalBoxFuture<'static, Result<C, CallError>>>;
-type UserCall<C, Op, Reply> = Box<dyn Fn(&mut C, Op) -> LocalBoxFuture<'_, Result<Reply, CallError>>>;
+type AnyConnection = Box<dyn Any>;
+type Connect = Box<dyn Fn(u64) -> LocalBoxFuture<'static, Result<AnyConnection, CallError>>>;
+type UserCall = Box<dyn Fn(&mut AnyConnection, AnyOp) -> LocalBoxFuture<'_, Result<AnyReply, CallError>>>;
 
 /// A function of the user's that acts on the server with the given number.
 pub(super) type OnServer<T> = Rc<dyn Fn(u64) -> LocalBoxFuture<'static, Result<T, OpError>>>;
@@ -33,18 +36,18 @@ pub(super) fn on_server<T>(function: impl AsyncFn(u64) -> Result<T, OpError> + '
     })
 }
 
-/// The test's own `connect` and `call`, which all clients share. `C` is the type of a connection.
-pub(super) struct UserFunctions<C, Op, Reply> {
-    connect: Connect<C>,
-    call: UserCall<C, Op, Reply>,
+/// The test's own `connect` and `call`, which all clients share.
+pub(super) struct UserFunctions {
+    connect: Connect,
+    call: UserCall,
     /// Whether a connection is used again after an error.
     keeps_sessions: bool,
     /// The number of connections that all clients have tried to open.
     sessions: Cell<u64>,
 }
 
-impl<C: 'static, Op: 'static, Reply: 'static> UserFunctions<C, Op, Reply> {
-    pub(super) fn new<E: Into<CallError>>(
+impl UserFunctions {
+    pub(super) fn new<C: 'static, Op: Clone + 'static, Reply: 'static, E: Into<CallError>>(
         connect: impl AsyncFn(u64) -> Result<C, E> + 'static,
         call: impl AsyncFn(&mut C, Op) -> Result<Reply, E> + 'static,
         keeps_sessions: bool,
@@ -53,11 +56,16 @@ impl<C: 'static, Op: 'static, Reply: 'static> UserFunctions<C, Op, Reply> {
         UserFunctions {
             connect: Box::new(move |server| {
                 let connect = connect.clone();
-                Box::pin(async move { connect(server).await.map_err(E::into) })
+                Box::pin(
+                    async move { Ok(Box::new(connect(server).await.map_err(E::into)?) as AnyConnection) },
+                )
             }),
             call: Box::new(move |connection, op| {
-                let call = call.clone();
-                Box::pin(async move { call(connection, op).await.map_err(E::into) })
+                let (call, connection, op) =
+                    (call.clone(), typed_mut(&mut **connection), Op::clone(typed(&*op)));
+                Box::pin(
+                    async move { Ok(Box::new(call(connection, op).await.map_err(E::into)?) as AnyReply) },
+                )
             }),
             keeps_sessions,
             sessions: Cell::new(0),
@@ -111,17 +119,17 @@ pub(super) struct CallLimits {
 }
 
 /// One client's connections, and the task on which it calls the user's functions.
-pub(super) struct Caller<C, Op, Reply> {
-    functions: Rc<UserFunctions<C, Op, Reply>>,
+pub(super) struct Caller {
+    functions: Rc<UserFunctions>,
     /// The open connections, by server.
-    sessions: BTreeMap<u64, ClientSession<C>>,
+    sessions: BTreeMap<u64, ClientSession>,
     /// The number of the session of the latest call.
     pub(super) latest_session: u64,
     worker: CallTask,
 }
 
-struct ClientSession<C> {
-    connection: C,
+struct ClientSession {
+    connection: AnyConnection,
     number: u64,
 }
 
@@ -142,13 +150,18 @@ impl NoReply {
     }
 }
 
-impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
-    pub(super) fn new(functions: Rc<UserFunctions<C, Op, Reply>>) -> Self {
+impl Caller {
+    pub(super) fn new(functions: Rc<UserFunctions>) -> Self {
         Caller { functions, sessions: BTreeMap::new(), latest_session: 0, worker: CallTask::default() }
     }
 
     /// Tries an operation on one server, and first connects to it if necessary.
-    pub(super) async fn call(&mut self, server: u64, op: Op, limits: CallLimits) -> Result<Reply, NoReply> {
+    pub(super) async fn call(
+        &mut self,
+        server: u64,
+        op: AnyOp,
+        limits: CallLimits,
+    ) -> Result<AnyReply, NoReply> {
         let limit = limits.reply;
         let functions = self.functions.clone();
         let mut session = match self.sessions.remove(&server) {
@@ -173,7 +186,7 @@ impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
         result.map_err(NoReply::of)
     }
 
-    async fn connect(&mut self, server: u64, limit: Duration) -> Result<C, NoReply> {
+    async fn connect(&mut self, server: u64, limit: Duration) -> Result<AnyConnection, NoReply> {
         let connected = self.worker.within(limit, (self.functions.connect)(server)).await;
         connected.unwrap_or(Err(CallError::Prevented("timed out"))).map_err(|error| {
             let source = error.source();

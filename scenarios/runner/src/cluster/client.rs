@@ -11,6 +11,7 @@ use super::caller::{CallLimits, Caller, UserFunctions};
 use super::engine::{
     Adapter, CatchUp, ErrorSource, OpEnding, OpMeter, ProbeEnd, ProbeLog, Purpose, RehearsalStep,
 };
+use super::workload::erased::AnyOp;
 use super::workload::{ActiveWorkload, OperationClass};
 use crate::Stage;
 use crate::faults::membership::MemberStatus;
@@ -29,11 +30,11 @@ const SURVEY_TIMEOUT: Duration = Duration::from_millis(250);
 const SWITCH_PERCENT: u64 = 50;
 
 /// What the clients of a run share.
-pub(super) struct ClientSetup<C, Op, Reply> {
+pub(super) struct ClientSetup {
     pub(super) stage: Stage,
     pub(super) meter: Rc<OpMeter>,
-    pub(super) workload: ActiveWorkload<Op, Reply>,
-    pub(super) functions: Rc<UserFunctions<C, Op, Reply>>,
+    pub(super) workload: ActiveWorkload,
+    pub(super) functions: Rc<UserFunctions>,
     /// The servers that clients talk to.
     pub(super) servers: Vec<NodeId>,
     /// How long final reads may still wait for a replica that lags.
@@ -43,19 +44,19 @@ pub(super) struct ClientSetup<C, Op, Reply> {
     pub(super) timeout: Duration,
 }
 
-pub(super) struct RustClient<C, Op, Reply> {
-    shared: Rc<ClientSetup<C, Op, Reply>>,
+pub(super) struct RustClient {
+    shared: Rc<ClientSetup>,
     pub(super) name: String,
     /// The index of the server that it talks to.
     server: usize,
-    caller: Caller<C, Op, Reply>,
+    caller: Caller,
     /// Why its latest operation had no reply, if it had none.
     pub(super) last_error: Rc<RefCell<Option<String>>>,
 }
 
-impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
+impl RustClient {
     /// Creates the client with this number, from 1. Clients begin at different servers.
-    pub(super) fn new(shared: &Rc<ClientSetup<C, Op, Reply>>, number: u64) -> Self {
+    pub(super) fn new(shared: &Rc<ClientSetup>, number: u64) -> Self {
         shared.meter.choose_among(&shared.servers);
         RustClient {
             shared: shared.clone(),
@@ -120,7 +121,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
 
     /// Performs an operation on the server with the index `only`, or else on the first that does not refuse it. The
     /// history gets one call and its end. The meter gets the request to each server, and then the whole operation.
-    async fn send(&mut self, op: &Op, only: Option<usize>, purpose: Purpose, limit: Duration) -> OpEnding {
+    async fn send(&mut self, op: &AnyOp, only: Option<usize>, purpose: Purpose, limit: Duration) -> OpEnding {
         let shared = self.shared.clone();
         let (world, meter, history) = (shared.stage.world(), &shared.meter, &shared.workload.history);
         let host = world.id(&self.name).expect("a client has a node");
@@ -130,66 +131,60 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
             self.switch_to_next_server();
         }
         let mut tries_left = if only.is_some() { 1 } else { members.len() };
-        let mut error_source = ErrorSource::Program;
+        let OperationClass { name, access, large_bytes } = history.classify(op);
+        let (during, ending, error_source) = (called_at..called_at, OpEnding::Unknown, ErrorSource::Program);
+        // The latest request, as the meter wants it.
+        let mut request = Attempt { name, access, large_bytes, during, ending, error: None, error_source };
         // The short `limit` of an abandoned call must not cut off `connect`, or the server would be blamed.
         let connect = if purpose == Purpose::Workload { limit.max(shared.timeout) } else { limit };
-        let ending = loop {
+        loop {
             let index = only.unwrap_or(self.server);
             let (server, sent_at) = (shared.servers[index], world.now());
             let result =
                 self.caller.call(index as u64 + 1, op.clone(), CallLimits { connect, reply: limit }).await;
             history.set_session(call, self.caller.latest_session);
-            let error = match result {
+            (request.ending, request.error) = match result {
                 Ok(reply) => {
-                    self.last_error.replace(None);
                     shared.stage.context().evidence.show_answer_of(server);
                     if purpose.is_checked() {
                         shared.workload.generator.borrow_mut().note_reply(&self.name, op, &reply);
                     }
-                    let ending = history.answer(call, op, reply);
-                    let request = self.attempt(op, sent_at, ending, error_source);
-                    meter.add_request_and_readiness(host, server, &request);
-                    break ending;
+                    (history.answer(call, op, reply), None)
                 }
-                Err(error) => error,
+                Err(error) => {
+                    request.error_source = error.source;
+                    (error.ending, Some(format!("server {} {}", index + 1, error.what)))
+                }
             };
-            self.last_error.replace(Some(format!("server {} {}", index + 1, error.what)));
-            error_source = error.source;
-            let request = self.attempt(op, sent_at, error.ending, error_source);
+            request.during = sent_at..world.now();
+            self.last_error.borrow_mut().clone_from(&request.error);
             meter.add_request_and_readiness(host, server, &request);
-            if only.is_none() {
+            if request.error.is_some() && only.is_none() {
                 meter.note_failure(server, &request);
                 self.switch_to_next_server();
             }
             tries_left -= 1;
             // Only an operation that has certainly had no effect may be tried on another server.
-            if error.ending != OpEnding::Failed {
-                break error.ending;
+            if request.error.is_none() || request.ending != OpEnding::Failed {
+                break;
             } else if tries_left == 0 {
                 history.fail(call);
-                break OpEnding::Failed;
+                break;
             }
-        };
-        // The failure of one chosen server says nothing about the client or the key.
-        if only.is_none() || ending.is_answer() {
-            meter.add_operation(&self.name, &self.attempt(op, called_at, ending, error_source));
         }
-        ending
-    }
-
-    /// Describes for the meter a request or an operation that has just ended.
-    fn attempt(&self, op: &Op, since: Duration, ending: OpEnding, error_source: ErrorSource) -> Attempt {
-        let error = self.last_error.borrow().clone();
-        let OperationClass { name, access, large_bytes } = self.shared.workload.history.classify(op);
-        let during = since..self.shared.stage.world().now();
-        Attempt { name, access, large_bytes, during, ending, error, error_source }
+        // The failure of one chosen server says nothing about the client or the key.
+        if only.is_none() || request.ending.is_answer() {
+            request.during.start = called_at;
+            meter.add_operation(&self.name, &request);
+        }
+        request.ending
     }
 }
 
-impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, Op, Reply> {
-    type Op = Op;
+impl Adapter for RustClient {
+    type Op = AnyOp;
 
-    fn next(&mut self, random: u64, bias: Bias) -> Op {
+    fn next(&mut self, random: u64, bias: Bias) -> AnyOp {
         // Inverting `random` keeps this choice apart from the generator's.
         if !bias.keeps_server && SmallRng(!random).percent(SWITCH_PERCENT) {
             self.switch_to_next_server();
@@ -197,20 +192,20 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
         self.shared.workload.generator.borrow_mut().next(&self.name, random, bias)
     }
 
-    fn note_unknown(&mut self, _: &Op) {
+    fn note_unknown(&mut self, _: &AnyOp) {
         self.shared.workload.generator.borrow_mut().note_unknown();
     }
 
-    fn final_reads(&self) -> Vec<Op> {
+    fn final_reads(&self) -> Vec<AnyOp> {
         let workload = &self.shared.workload;
         workload.final_reads.clone().unwrap_or_else(|| workload.generator.borrow().final_reads())
     }
 
-    fn continuation(&self, read: &Op) -> Option<Op> {
+    fn continuation(&self, read: &AnyOp) -> Option<AnyOp> {
         self.shared.workload.generator.borrow().continuation(&self.name, read)
     }
 
-    fn should_read_again(&self, read: &Op) -> bool {
+    fn should_read_again(&self, read: &AnyOp) -> bool {
         let ClientSetup { workload, catch_up, stage, deadline, .. } = &*self.shared;
         if !workload.generator.borrow().is_behind(&self.name, read) && !workload.history.is_behind(&self.name)
         {
@@ -225,16 +220,16 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
         has_time
     }
 
-    async fn perform(&mut self, op: &Op, limit: Duration) -> OpEnding {
+    async fn perform(&mut self, op: &AnyOp, limit: Duration) -> OpEnding {
         self.send(op, None, Purpose::Workload, limit).await
     }
 
-    fn class_of(&self, op: &Op) -> RequestClass {
+    fn class_of(&self, op: &AnyOp) -> RequestClass {
         let OperationClass { name, access, large_bytes } = self.shared.workload.history.classify(op);
         access.class(name, large_bytes)
     }
 
-    fn op_of_probe(&mut self, probe: &Probe, random: u64) -> Option<Op> {
+    fn op_of_probe(&mut self, probe: &Probe, random: u64) -> Option<AnyOp> {
         let op = self.shared.workload.generator.borrow_mut().probe(&probe.task, random);
         if op.is_none() {
             // Tell the check of the recovery that the workload has no such operation.
@@ -243,7 +238,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, 
         op
     }
 
-    async fn probe(&mut self, probe: &Probe, op: &Op, keep: ProbeLog, limit: Duration) -> ProbeEnd {
+    async fn probe(&mut self, probe: &Probe, op: &AnyOp, keep: ProbeLog, limit: Duration) -> ProbeEnd {
         let node = probe.server.as_ref().and_then(|name| self.shared.stage.world().id(name));
         let only = self.shared.servers.iter().position(|server| Some(*server) == node);
         let ending = self.send(op, only, Purpose::Probe(keep), limit).await;

@@ -207,7 +207,7 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         let weather = self.effective_weather(has_peers);
         let cluster = Cluster { connections, weather, pending_call, ..self.with_access(Remote) };
         let keeps_sessions = false;
-        super::run::run(cluster, workload, UserFunctions::new(connect, call, keeps_sessions)).await;
+        super::run::run(cluster, workload.erased(), UserFunctions::new(connect, call, keeps_sessions)).await;
     }
 
     /// Adds graceful restarts if the test has a `close`, and removes network faults if there is only one node.

@@ -429,6 +429,6 @@ impl Cluster {
         call: impl AsyncFn(&mut C, Op) -> Result<Reply, OpError> + 'static,
     ) {
         let functions = UserFunctions::new(connect, call, self.keeps_sessions);
-        run::run(self, workload, functions).await;
+        run::run(self, workload.erased(), functions).await;
     }
 }

@@ -20,7 +20,8 @@ use super::engine::{
 };
 use super::log_lines::watch_lines;
 use super::member::members;
-use super::workload::{SharedTally, Workload};
+use super::workload::SharedTally;
+use super::workload::erased::AnyWorkload;
 use super::{Cluster, ConnectionMode};
 use crate::faults::operator::ending_of;
 use crate::history::Level;
@@ -44,14 +45,19 @@ const FORMING: Duration = Duration::from_secs(1);
 const UNFAIR_START_DIVISOR: u32 = 12;
 
 /// Validates the test, runs its setup, starts the clients, and then passes through the phases.
-pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
+///
+/// The body of an `async fn` is compiled in the crate that polls it. The box keeps this one out of the user's.
+#[inline(never)]
+pub(super) fn run(
     cluster: Cluster,
-    workload: Workload<Op, Reply>,
-    functions: UserFunctions<C, Op, Reply>,
-) {
+    workload: AnyWorkload,
+    functions: UserFunctions,
+) -> LocalBoxFuture<'static, ()> {
+    Box::pin(perform(cluster, workload, functions))
+}
+
+async fn perform(cluster: Cluster, workload: AnyWorkload, functions: UserFunctions) {
     let stage = &cluster.stage;
-    // Written values are long and unique, so that a report can follow them.
-    let workload = workload.distinctive_values();
     let mut test =
         or_end(stage, ClusterTest::new(&cluster, plan(&cluster, &workload), workload.may_block)).await;
     let checks_convergence = cluster.state.is_some();
@@ -84,7 +90,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     shared.workload.history.record_end();
 }
 
-fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePlan {
+fn plan(cluster: &Cluster, workload: &AnyWorkload) -> PhasePlan {
     // A plain workload has a built-in check, and no operation that may wait for another.
     let is_plain = !workload.may_block && workload.rules.own_claim.is_none();
     let spikes = match cluster.connections {
@@ -259,11 +265,7 @@ impl ClusterTest {
     }
 
     /// Starts a client on a node of its own. It waits for a first answer, and then does what the driver tells it.
-    fn start_client<C: 'static, Op: Clone + 'static, Reply: 'static>(
-        &mut self,
-        shared: &Rc<ClientSetup<C, Op, Reply>>,
-        number: u64,
-    ) {
+    fn start_client(&mut self, shared: &Rc<ClientSetup>, number: u64) {
         // The clients do not need each other, so `shrink` may leave out all but the first.
         let takes_part = number == 1 || self.stage.step_enabled("clients");
         let mut client = RustClient::new(shared, number);
@@ -297,43 +299,41 @@ impl ClusterTest {
     }
 
     /// Waits until each client has had an answer, and then runs the phases.
-    fn run(&mut self) -> LocalBoxFuture<'_, ()> {
-        Box::pin(async move {
-            self.stage.context().clients.assign_roles(&self.server_nodes(), &self.client_nodes());
-            let mut answered = pin!(maybe_done(join_all(std::mem::take(&mut self.first_answers))));
-            let context = self.stage.context();
-            if !is_fair(context.setup.random.get().schedule)
-                && timeout(self.unfair_start, &mut answered).await.is_err()
-            {
-                self.stage.use_fair_schedule();
-            }
-            let describe = || {
-                let attempt =
-                    self.clients.iter().find_map(|client| self.stage.world().failed_attempt(client.host));
-                let attempt = attempt.map(|attempt| format!("\n{}", attempt.text)).unwrap_or_default();
-                let errors = attempt + &describe_errors(&self.last_errors.borrow());
-                let has_struck = self.stage.world().activity(|activity| activity.has_injected_fault());
-                let when = if has_struck {
-                    " since the faults during the start"
-                } else {
-                    ", although there was no fault"
-                };
-                format!("a client has had no answer{when} (`deadline` gives more time){errors}")
+    async fn run(&mut self) {
+        self.stage.context().clients.assign_roles(&self.server_nodes(), &self.client_nodes());
+        let mut answered = pin!(maybe_done(join_all(std::mem::take(&mut self.first_answers))));
+        let context = self.stage.context();
+        if !is_fair(context.setup.random.get().schedule)
+            && timeout(self.unfair_start, &mut answered).await.is_err()
+        {
+            self.stage.use_fair_schedule();
+        }
+        let describe = || {
+            let attempt =
+                self.clients.iter().find_map(|client| self.stage.world().failed_attempt(client.host));
+            let attempt = attempt.map(|attempt| format!("\n{}", attempt.text)).unwrap_or_default();
+            let errors = attempt + &describe_errors(&self.last_errors.borrow());
+            let has_struck = self.stage.world().activity(|activity| activity.has_injected_fault());
+            let when = if has_struck {
+                " since the faults during the start"
+            } else {
+                ", although there was no fault"
             };
-            let clients = || self.clients.iter().map(|client| client.name.clone()).collect();
-            self.phases
-                .within_deadline("the cluster answers before the storm", answered, describe, clients)
-                .await;
-            let participants = Participants {
-                servers: self.servers.clone(),
-                clients: self.clients.clone(),
-                driver: Some(self.driver.clone()),
-            };
-            if let Some(operator) = self.stage.context().faults.operator() {
-                operator.watch(&self.server_nodes());
-            }
-            self.phases.run(&participants, self).await;
-        })
+            format!("a client has had no answer{when} (`deadline` gives more time){errors}")
+        };
+        let clients = || self.clients.iter().map(|client| client.name.clone()).collect();
+        self.phases
+            .within_deadline("the cluster answers before the storm", answered, describe, clients)
+            .await;
+        let participants = Participants {
+            servers: self.servers.clone(),
+            clients: self.clients.clone(),
+            driver: Some(self.driver.clone()),
+        };
+        if let Some(operator) = self.stage.context().faults.operator() {
+            operator.watch(&self.server_nodes());
+        }
+        self.phases.run(&participants, self).await;
     }
 
     fn server_nodes(&self) -> Vec<NodeId> {

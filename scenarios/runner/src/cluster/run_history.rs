@@ -293,6 +293,15 @@ fn name_of(operation: &Operation) -> &str {
     operation.details.as_ref().map(|it| &it.name).filter(|name| !name.is_empty()).unwrap_or(&operation.f)
 }
 
+pub(crate) fn ending_of(operation: &Operation) -> OpEnding {
+    match operation.outcome {
+        Outcome::Ok { .. } if is_refusal(operation) => OpEnding::Declined,
+        Outcome::Ok { .. } => OpEnding::Answered,
+        Outcome::Failed { .. } => OpEnding::Failed,
+        Outcome::Unknown => OpEnding::Unknown,
+    }
+}
+
 /// Describes for the check of the recovery an operation that has ended at the time `end`.
 pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
     let writes =
@@ -303,12 +312,6 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
     }
     let access =
         if changes(operation) { DataAccess::Write(keys.into_iter().collect()) } else { DataAccess::Read };
-    let ending = match operation.outcome {
-        Outcome::Ok { .. } if is_refusal(operation) => OpEnding::Declined,
-        Outcome::Ok { .. } => OpEnding::Answered,
-        Outcome::Failed { .. } => OpEnding::Failed,
-        Outcome::Unknown => OpEnding::Unknown,
-    };
     // The new value of a compare-and-set is its last item.
     let value = operation.value.items().and_then(<[_]>::last).unwrap_or(&operation.value);
     Attempt {
@@ -316,7 +319,7 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
         access,
         large_bytes: value.name().and_then(large_values::length).unwrap_or(0),
         during: Duration::from_nanos(operation.call)..end,
-        ending,
+        ending: ending_of(operation),
         error: None,
         error_source: crate::outcome::ErrorSource::Program,
     }

@@ -96,7 +96,13 @@ pub fn observes(operation: &Operation) -> bool {
 
 /// Returns whether the operation may store or delete data.
 pub fn changes(operation: &Operation) -> bool {
-    accesses(operation).iter().any(|access| !matches!(access.verb, Verb::Read | Verb::Lookup))
+    let is_write = |verb| !matches!(verb, Verb::Read | Verb::Lookup);
+    // This is asked several times for each operation, and only a transaction needs the list of its accesses.
+    if operation.f == "txn" {
+        accesses(operation).iter().any(|it| is_write(it.verb))
+    } else {
+        is_write(Verb::of(&operation.f))
+    }
 }
 
 impl KeyAccess<'_> {

@@ -69,6 +69,9 @@ pub struct Tested {
     /// The number of runs under each fault strategy.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub strategies: BTreeMap<String, u64>,
+    /// The number of runs in which each task had a thread of its own, which is slower, by what needed that.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub threads: BTreeMap<String, u64>,
     /// The number of acknowledged writes whose key was not read afterwards.
     #[serde(skip_serializing_if = "is_default")]
     pub unread_writes: u64,
@@ -172,6 +175,7 @@ impl Tested {
             ("notes", &self.notes),
             ("missed", &self.missed),
             ("strategies", &self.strategies),
+            ("threads", &self.threads),
         ] {
             counts.iter().for_each(|(name, count)| visit(group, name, *count));
         }
@@ -233,6 +237,7 @@ impl Tested {
             "missed" => self.missed.entry(name.to_owned()).or_default(),
             "notes" => self.notes.entry(name.to_owned()).or_default(),
             "strategies" => self.strategies.entry(name.to_owned()).or_default(),
+            "threads" => self.threads.entry(name.to_owned()).or_default(),
             "server ok" => &mut self.servers.entry(name.to_owned()).or_default().ok,
             "server failed" => &mut self.servers.entry(name.to_owned()).or_default().failed,
             "server unknown" => &mut self.servers.entry(name.to_owned()).or_default().unknown,

@@ -4,7 +4,7 @@
 //! counter, from which `fastrand` and `tempfile` derive random numbers. So the forks are made by a *fork server*, a
 //! copy of the worker from before its first run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
@@ -21,11 +21,11 @@ use crate::run::{self, Catalog, Recipe, RunRequest, STACK, STEP};
 use crate::story::StoryDefinition;
 use crate::support::{from_bytes, os};
 
-/// The number of consecutive runs that must pass before a fork is reused. A run that fails in a reused fork is repeated in
-/// a new one, so reuse saves time only if most pass.
-const PASSES_BEFORE_REUSE: u64 = 3;
+/// The number of consecutive runs that must be *routine* before a fork is reused. Such a run passes, or has only failures
+/// that a new fork has shown before. Any other run is repeated in a new fork, so reuse saves time only if most are routine.
+const ROUTINE_BEFORE_REUSE: u64 = 3;
 
-/// Of the passes in reused forks, the first of these and then every hundredth is compared with a run in a new fork.
+/// Of the runs in reused forks, the first of these and then every hundredth is compared with a run in a new fork.
 const FIRST_SAMPLE: u64 = 20;
 
 const SIGXCPU: i32 = 24;
@@ -34,11 +34,20 @@ const SIGXCPU: i32 = 24;
 struct ServerState {
     /// If it failed to start, only the runs that need a fork report the error.
     process: io::Result<Arc<ForkServer>>,
-    /// The number of consecutive runs that have passed. It begins so that one suffices, since nothing has failed yet.
-    passes: u64,
-    reused_passes: u64,
+    /// The number of consecutive routine runs. It begins so that one suffices, since nothing has failed yet.
+    routine_runs: u64,
+    reused_runs: u64,
+    /// The failures that new forks have shown, by their ids.
+    confirmed: BTreeSet<String>,
     /// Whether a seed has given another run in a reused fork than in a new one. No fork is reused after that.
     has_diverged: bool,
+}
+
+impl ServerState {
+    fn is_routine(&self, attempt: &RunAttempt) -> bool {
+        let is_confirmed = |failure: &Failure| self.confirmed.contains(&failure.id());
+        has_passed(attempt) || has_failed(attempt) && attempt.result.failures.iter().all(is_confirmed)
+    }
 }
 
 pub struct WorkerHost {
@@ -48,8 +57,10 @@ pub struct WorkerHost {
     servers: Vec<ServerState>,
     /// Holds back what a run prints, until it is known whether the run is repeated.
     output: Option<HeldOutput>,
-    /// Whether the first step of a story needs threads, by the story's name.
-    begins_on_threads: BTreeMap<String, bool>,
+    /// What needs threads in the first step of a story, if anything does, by the story's name.
+    begins_on_threads: BTreeMap<String, Option<String>>,
+    /// What has needed threads in the latest trial or first step.
+    thread_cause: Option<String>,
     pub snapshots: BootSnapshots,
     /// The CPU time of the executables in runs that may use a boot snapshot.
     pub costs: CpuCosts,
@@ -71,12 +82,17 @@ impl WorkerHost {
             let request = RunRequest { line_reader: stories.line_reader(), ..request };
             let story = stories.story_of(&request).expect("the worker has found the story");
             output.iter().filter(|_| holds_output).for_each(HeldOutput::capture);
-            answer(&request, mode, || run::attempt(&story, &request, mode))
+            let answer = answer(&request, mode, || run::attempt(&story, &request, mode));
+            if holds_output {
+                process::dismiss_threads();
+            }
+            answer
         };
         let start = |purpose| ServerState {
             process: ForkServer::start(purpose, STACK, &in_fork).map(Arc::new),
-            passes: PASSES_BEFORE_REUSE - 1,
-            reused_passes: 0,
+            routine_runs: ROUTINE_BEFORE_REUSE - 1,
+            reused_runs: 0,
+            confirmed: BTreeSet::new(),
             has_diverged: false,
         };
         let servers = match (has_forks, has_trials) {
@@ -86,8 +102,17 @@ impl WorkerHost {
                 vec![start(ForkPurpose::Trials), start(ForkPurpose::Threads(process::prepare_fork_server))]
             }
         };
-        let (begins_on_threads, snapshots, costs) = Default::default();
-        Self { stories: stories.clone(), servers, output, begins_on_threads, snapshots, costs, on_attempt }
+        let (begins_on_threads, thread_cause, snapshots, costs) = Default::default();
+        Self {
+            stories: stories.clone(),
+            servers,
+            output,
+            begins_on_threads,
+            thread_cause,
+            snapshots,
+            costs,
+            on_attempt,
+        }
     }
 
     pub fn servers(&self) -> Vec<Arc<ForkServer>> {
@@ -97,6 +122,11 @@ impl WorkerHost {
     /// Returns whether a run gets a fork of the worker itself, so that a mutant's static variables reach no other run.
     fn runs_alone(&self, request: &RunRequest) -> bool {
         request.limits.cpu_limit.is_some() && guard::COVERED && !self.servers.is_empty()
+    }
+
+    /// Returns what has made the latest trial give up, if it has.
+    fn cause_of_threads(&self) -> Option<String> {
+        self.servers[0].process.as_ref().ok()?.cause_of_exit()
     }
 
     fn in_fork(&self, server: usize, request: &RunRequest, mode: Mode, may_reuse: bool) -> RunAttempt {
@@ -132,8 +162,8 @@ impl WorkerHost {
         }
     }
 
-    /// Makes an attempt in a reusable fork if enough runs have passed. A new fork repeats all failures and a sample of
-    /// the passes, and must agree.
+    /// Makes an attempt in a reusable fork if enough runs were routine. A new fork repeats all others and a sample of
+    /// the routine ones, and must agree.
     fn with_reuse(&mut self, index: usize, request: &RunRequest, mode: Mode) -> RunAttempt {
         // Watching wakers changes constants, which a reused fork does not restore.
         if request.attempt.locates_futures {
@@ -141,7 +171,7 @@ impl WorkerHost {
         }
         let server = &self.servers[index];
         let is_waiting = |server: &ServerState| server.process.as_ref().is_ok_and(|it| it.has_waiting_fork());
-        let may_reuse = server.passes >= PASSES_BEFORE_REUSE && !server.has_diverged;
+        let may_reuse = server.routine_runs >= ROUTINE_BEFORE_REUSE && !server.has_diverged;
         // Experiments may fail in a correct test, and a failure that counts is repeated afterwards.
         if request.attempt.is_experiment {
             return self.in_fork(index, request, mode, may_reuse);
@@ -151,14 +181,22 @@ impl WorkerHost {
         let server = &mut self.servers[index];
         // If a new fork could not be kept for reuse, preparing it was wasted.
         let was_wasted = may_reuse && !is_reused && !is_waiting(server);
-        server.passes = if has_passed(&attempt) && !was_wasted { server.passes + 1 } else { 0 };
-        server.reused_passes += u64::from(is_reused);
-        if !is_reused || has_passed(&attempt) && server.reused_passes % 100 != FIRST_SAMPLE {
+        let is_routine = server.is_routine(&attempt);
+        server.routine_runs = if is_routine && !was_wasted { server.routine_runs + 1 } else { 0 };
+        server.reused_runs += u64::from(is_reused);
+        if is_reused && is_routine && server.reused_runs % 100 != FIRST_SAMPLE {
+            return attempt;
+        }
+        if !is_reused {
+            server.confirmed.extend(attempt.result.failures.iter().map(Failure::id));
             return attempt;
         }
         let mut alone = self.in_fork(index, request, mode, false);
-        let has_differed = match has_passed(&attempt) {
-            true if has_passed(&alone) => attempt.result.digest != alone.result.digest,
+        self.servers[index].confirmed.extend(alone.result.failures.iter().map(Failure::id));
+        let has_differed = match is_routine {
+            true if alone.result.verdict == attempt.result.verdict && is_comparable(&alone) => {
+                attempt.result.digest != alone.result.digest
+            }
             true => is_comparable(&alone),
             false => {
                 has_failed(&attempt)
@@ -217,16 +255,17 @@ impl Host for WorkerHost {
         }
         if !self.begins_on_threads.contains_key(story.name()) {
             let first = Recipe::of_seed(story.name(), 0, None).request().with_any_controls();
-            let RunAttempt { need, .. } = self.in_fork(0, &first, Mode::FirstStep, false);
-            self.begins_on_threads.insert(first.recipe.story, need == Some(Need::Threads));
+            self.in_fork(0, &first, Mode::FirstStep, false);
+            self.begins_on_threads.insert(first.recipe.story, self.cause_of_threads());
         }
-        if self.begins_on_threads[story.name()] { Mode::Threads } else { Mode::Trial }
+        self.thread_cause.clone_from(&self.begins_on_threads[story.name()]);
+        if self.thread_cause.is_some() { Mode::Threads } else { Mode::Trial }
     }
 
     fn attempt(&mut self, story: &StoryDefinition, request: &RunRequest, mode: Mode) -> Option<RunAttempt> {
         (self.on_attempt)(request);
         let here = || run::attempt(story, request, mode);
-        let attempt = match mode {
+        let mut attempt = match mode {
             Mode::Here => self.snapshots.run(story, request).unwrap_or_else(here),
             Mode::Probe { .. } if self.runs_alone(request) => return None,
             _ if self.runs_alone(request) => alone(request, &|| answer(request, mode, here)),
@@ -238,6 +277,13 @@ impl Host for WorkerHost {
             Mode::Threads if self.servers.len() > 1 => self.with_reuse(1, request, mode),
             _ => self.in_fork(0, request, mode, false),
         };
+        match mode {
+            Mode::Trial => self.thread_cause = self.cause_of_threads(),
+            Mode::Threads => {
+                attempt.result.tested.threads.extend(self.thread_cause.clone().map(|it| (it, 1)))
+            }
+            _ => {}
+        }
         if request.may_branch {
             self.costs.add(&attempt.costs);
         }

@@ -216,7 +216,7 @@ impl WorldState {
 
     fn send_without_data(&mut self, ends: Ends, header: &Header) {
         let mut payload = self.net.messages.buffer();
-        header.encode(&mut payload, []);
+        header.encode(&mut payload, [&[], &[]]);
         let label = self.net.label(header.kind(0), false);
         self.transmit(ends.node, ends.peer, label, Content::Segment(ends.route), payload);
     }

@@ -32,6 +32,7 @@ pub(crate) enum Loss {
 
 impl WorldState {
     /// Sends a payload as a message. This cannot fail, because a lost message is not an error.
+    #[inline]
     pub(crate) fn transmit(
         &mut self,
         from: NodeId,
@@ -235,10 +236,13 @@ impl WorldState {
 
     /// Flips a bit of a message's payload.
     fn flip(&mut self, index: u32, bit: u64) {
-        let payload = &mut self.net.messages.get_mut(index).payload;
+        let Message { header, payload } = self.net.messages.get_mut(index);
         if !payload.is_empty() {
             let bit = bit % (payload.len() as u64 * 8);
             payload[bit as usize / 8] ^= 1 << (bit % 8);
+        }
+        if let Content::Segment(_) = header.content {
+            tcp::Header::fail_checksum(payload);
         }
     }
 

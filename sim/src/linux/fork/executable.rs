@@ -25,7 +25,7 @@ pub(crate) struct Variable {
     pub(crate) crate_name: String,
     pub(crate) is_rust: bool,
     pub(crate) memory: Range<usize>,
-    /// The value before any code has run; empty if it is all zeros.
+    /// The value before any code has run; that of a static variable is empty if it is all zeros.
     pub(crate) first: Vec<u8>,
 }
 
@@ -127,6 +127,20 @@ pub(crate) fn load_address() -> usize {
 /// Returns the address of the running thread's thread-local variables.
 pub(super) fn thread_local_block() -> usize {
     loaded().dlpi_tls_data as usize
+}
+
+/// Returns the bytes with which a thread-local variable begins in every thread.
+fn first_thread_local_value(offset: usize, size: usize) -> Vec<u8> {
+    let info = loaded();
+    // SAFETY: the loader has mapped the headers, and the segments that they describe.
+    let template = unsafe {
+        let headers = std::slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into());
+        headers.iter().find(|it| it.p_type == libc::PT_TLS).map_or(&[][..], |it| {
+            std::slice::from_raw_parts((info.dlpi_addr + it.p_vaddr) as *const u8, it.p_filesz as usize)
+        })
+    };
+    // The variables that are all zeros lie beyond the template.
+    template.get(offset..offset + size).map_or_else(|| vec![0; size], <[u8]>::to_vec)
 }
 
 /// Returns whether this program implements `log::Log` outside of this crate, or has no symbols that could tell. The methods of a
@@ -240,7 +254,8 @@ fn read() -> io::Result<Symbols> {
         )?;
         let (offset, size) = (symbol.st_value.get(LE), symbol.st_size.get(LE) as usize);
         if symbol.st_type() == elf::STT_TLS {
-            found.thread_locals.push(Variable::new(name, offset as usize, size));
+            let first = first_thread_local_value(offset as usize, size);
+            found.thread_locals.push(Variable { first, ..Variable::new(name, offset as usize, size) });
             continue;
         }
         let home = section(symbol.st_shndx.get(LE).into())?;

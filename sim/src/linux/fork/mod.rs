@@ -28,10 +28,12 @@ pub(crate) use executable::{may_have_logger, named_statics};
 use meter::Meter;
 use progress::{Page, State};
 pub use server::ForkServer;
+pub(crate) use server::IS_IDLE;
 pub use usage::host_usage;
 pub use watch::on_watched_thread;
 
 use crate::guard::{ForkError, backtraces};
+use crate::linux::interpose::points::{self, Search};
 
 /// The signals that report a CPU fault. Their handlers are installed in the host's kernel, not in the simulated one.
 pub(crate) const FAULTS: [i32; 4] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
@@ -56,7 +58,7 @@ pub fn is_fork() -> bool {
 /// # Errors
 /// If the fork cannot be created, ends early, or exceeds `limit`.
 pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, ForkError> {
-    prepare();
+    prepare(Search::InThisProcess);
     let page = Page::new()?;
     let mut attempt = 0;
     loop {
@@ -121,7 +123,7 @@ fn fork() -> io::Result<Side> {
 /// # Errors
 /// If there is no memory.
 pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
-    prepare();
+    prepare(Search::InThisProcess);
     progress::use_page(Page::new()?);
     IS_FORK.store(true, Ordering::Relaxed);
     stay_on_one_processor();
@@ -132,9 +134,9 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
 }
 
 /// Does the work that all forks share.
-fn prepare() {
+fn prepare(search: Search) {
     prepare_trials();
-    crate::linux::interpose::points::find();
+    points::find(search);
 }
 
 /// Does the part of that work which runs without processes need.
@@ -187,7 +189,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// Waits for a fork to exit and returns its status. If its output is incomplete, it is killed after a second,
 /// since it may have called `exec`.
-fn end(child: libc::pid_t, is_complete: bool) -> i32 {
+pub(crate) fn end(child: libc::pid_t, is_complete: bool) -> i32 {
     // Returns the status of the child if it has exited. Its pid may then be reused.
     let ended = |options| {
         let mut status = 0;

@@ -330,8 +330,11 @@ extern "C" fn answer(_: c_int) {
 
 /// Informs the thread or the parent that watches this thread that a node ends the program, and stops here permanently. Returns if
 /// there is neither.
-pub(crate) fn exit() {
+pub(crate) fn exit(cause: &dyn fmt::Display) {
     with_current(|state| {
+        state.length.store(0, Ordering::Relaxed);
+        // Writing to this memory cannot fail.
+        _ = write!(Text(state), "{cause}");
         state.has_exited.store(true, Ordering::Release);
         if super::is_fork() {
             // SAFETY: ends this fork without destructors.

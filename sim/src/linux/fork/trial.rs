@@ -2,13 +2,17 @@
 //!
 //! A trial is abandoned when its code does something that would work differently
 //! [on threads](crate::process::on_threads). Its fork then ends at once, so the call has no effect on the host.
+//! Thread-local variables are no such reason: each node gets copies of them.
 
 use std::cell::Cell;
 use std::ffi::{CStr, c_char, c_int, c_long};
-use std::mem::MaybeUninit;
+use std::fmt::Display;
+
+use syscalls::Sysno;
 
 use super::executable::{self, Variable};
 use super::progress;
+use crate::engine::native_statics;
 use crate::guard::unguarded;
 use crate::linux::syscall::{Call, OVERCOMMIT};
 
@@ -31,47 +35,49 @@ const SHAREABLE: [&str; 12] = [
 
 thread_local! {
     static IS_TRIAL: Cell<bool> = const { Cell::new(false) };
+    static HAS_HAD_TRIAL: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Runs a world in this fork as a trial. If its tasks need threads, the fork ends with [`EXIT`](crate::guard::EXIT).
-/// `run` gets a check, which it must call after every step.
+/// `run` gets a check, which it must call after every step. The caller is a [fresh thread](crate::guard::on_fresh_thread)
+/// that has created the world.
 pub fn as_trial<R>(run: impl FnOnce(Box<dyn Fn()>) -> R) -> R {
     IS_TRIAL.set(true);
-    let block = executable::thread_local_block();
-    // Without symbols, the use of a thread-local variable would go unnoticed.
-    abandon_if(|| executable::thread_locals().is_empty() || block == 0);
+    HAS_HAD_TRIAL.set(true);
+    // Without symbols, nodes would share their thread-local variables unnoticed.
+    if executable::thread_locals().is_empty() || executable::thread_local_block() == 0 {
+        abandon(&"a program without symbols");
+    }
+    native_statics::copy_thread_locals(private_thread_locals());
     // Code that looks for a runtime must find one. This one never runs, and panics when it is asked for a timer or a socket.
     let runtime =
         tokio::runtime::Builder::new_current_thread().build().expect("it has no driver that could fail");
     let (_entered, metrics) = (runtime.enter(), runtime.metrics());
-    let private = executable::thread_locals().iter().filter(|it| !SHAREABLE.contains(&&*it.crate_name));
-    let snapshots = Vec::from_iter(private.map(|variable| Snapshot::of(variable, block)));
-    let check =
-        move || abandon_if(|| metrics.num_alive_tasks() > 0 || snapshots.iter().any(Snapshot::is_outdated));
+    let check = move || abandon_if(|| metrics.num_alive_tasks() > 0, &"a task of tokio");
     let outcome = run(Box::new(check.clone()));
     check();
     IS_TRIAL.set(false);
     outcome
 }
 
-/// The bytes that a variable of this thread had at the start. They may include padding.
-#[derive(Clone)]
-struct Snapshot {
-    address: *const MaybeUninit<u8>,
-    bytes: Vec<MaybeUninit<u8>>,
+/// Returns the addresses and the first values of this thread's variables of which each node needs a copy. Those of C
+/// code are shared, like its static variables.
+fn private_thread_locals() -> impl Iterator<Item = (usize, &'static [u8])> {
+    let block = executable::thread_local_block();
+    let is_private = |it: &&Variable| it.is_rust && !SHAREABLE.contains(&&*it.crate_name);
+    executable::thread_locals().iter().filter(is_private).map(move |it| (block + it.memory.start, &*it.first))
 }
 
-impl Snapshot {
-    fn of(variable: &Variable, block: usize) -> Snapshot {
-        let address = (block + variable.memory.start) as *const MaybeUninit<u8>;
-        // SAFETY: the symbol lies within this thread's block, and its bytes are copied at once.
-        let bytes = unsafe { std::slice::from_raw_parts(address, variable.memory.len()) }.to_vec();
-        Snapshot { address, bytes }
-    }
-
-    fn is_outdated(&self) -> bool {
-        // SAFETY: both ranges have this length, and a snapshot cannot leave its thread.
-        unsafe { libc::memcmp(self.address.cast(), self.bytes.as_ptr().cast(), self.bytes.len()) != 0 }
+/// Prepares the end of a thread that may have run a trial.
+///
+/// Each node that has used a variable has registered its destructor, always for the same address. So the variables get
+/// their first values back, which own nothing.
+pub(crate) fn forget_thread_locals() {
+    if HAS_HAD_TRIAL.get() {
+        for (address, first) in private_thread_locals() {
+            // SAFETY: a variable of this thread with this size, which runs no more code that could refer to it.
+            unsafe { (address as *mut u8).copy_from_nonoverlapping(first.as_ptr(), first.len()) };
+        }
     }
 }
 
@@ -83,15 +89,16 @@ pub fn end_trial() {
     }
 }
 
-/// Ends this fork if this thread runs a trial.
-pub(crate) fn abandon() {
-    abandon_if(|| true);
+/// Ends this fork if this thread runs a trial. `cause` names what needs threads, for the user.
+pub(crate) fn abandon(cause: &dyn Display) {
+    abandon_if(|| true, cause);
 }
 
-/// Ends this fork if this thread runs a trial and `needs_threads` holds.
-pub(crate) fn abandon_if(needs_threads: impl FnOnce() -> bool) {
+/// Does the same if `needs_threads` holds.
+#[inline]
+pub(crate) fn abandon_if(needs_threads: impl FnOnce() -> bool, cause: &dyn Display) {
     if IS_TRIAL.get() && needs_threads() {
-        unguarded(progress::exit);
+        unguarded(|| progress::exit(cause));
     }
 }
 
@@ -113,7 +120,10 @@ pub(crate) unsafe fn check_call(call: Call) -> Option<c_long> {
         libc::SYS_futex if second as c_int & !libc::FUTEX_PRIVATE_FLAG == libc::FUTEX_WAKE => {}
         libc::SYS_write | libc::SYS_writev if matches!(first as c_int, 1 | 2) => {}
         libc::SYS_openat if second != 0 && path() == OVERCOMMIT => return Some(-c_long::from(libc::ENOENT)),
-        _ => abandon(),
+        number => match Sysno::new(number as usize) {
+            Some(name) => abandon(&format_args!("the system call `{name}`")),
+            None => abandon(&format_args!("the system call {number}")),
+        },
     }
     None
 }

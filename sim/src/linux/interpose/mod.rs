@@ -63,7 +63,7 @@ pub(crate) fn refuse_confined(what: &'static str) {
 
 /// Reports a refused call. The caller then fails as the real function would.
 pub(crate) fn refuse(hooks: &Hooks, what: &'static str) {
-    trial::abandon();
+    trial::abandon(&what);
     Needs::record(|needs| needs.kernel = true);
     unguarded(|| (hooks.refused)(what));
 }

@@ -27,9 +27,17 @@ pub(crate) fn are_compiled_in() -> bool {
     hook_of_compiled_points().is_some()
 }
 
+/// How often a program is searched for its points.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Search {
+    InThisProcess,
+    /// A file keeps the result for other processes. The caller must be the only thread.
+    OncePerProgram,
+}
+
 /// Searches the code of this program for its points, so that its forks need not.
-pub(crate) fn find() {
-    arch::find_points(are_compiled_in());
+pub(crate) fn find(search: Search) {
+    arch::find_points(are_compiled_in(), search);
 }
 
 /// Turns the points of this fork on. No other thread may run.

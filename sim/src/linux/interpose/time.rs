@@ -76,7 +76,7 @@ interpose! {
     if let Some(hooks) = world() => {
         // SAFETY: zero is valid for all parts.
         let mut used: libc::rusage = unsafe { std::mem::zeroed() };
-        trial::abandon();
+        trial::abandon(&"`getrusage`");
         // Other nodes have no such clock, and no process has children.
         if process().is_some() && who != libc::RUSAGE_CHILDREN {
             used.ru_utime = as_timeval(read(hooks, libc::CLOCK_PROCESS_CPUTIME_ID).unwrap_or(0));

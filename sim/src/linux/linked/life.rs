@@ -19,7 +19,7 @@ use crate::engine::executor::{JoinError, Runnable};
 use crate::engine::lifecycle::{self, NodeAborts, NodeStatus, StopKind};
 use crate::engine::property::found;
 use crate::engine::trace::logs;
-use crate::engine::{CONTEXT, NeverYields, observed, panics, report, with_world};
+use crate::engine::{CONTEXT, NeverYields, WorldState, observed, panics, report, with_world};
 use crate::linux::kernel::{self, Signal};
 use crate::outcome::FindingKind;
 use crate::process::{AnyMain, Exit};
@@ -112,8 +112,6 @@ fn starts(node: NodeId) -> u64 {
 #[track_caller]
 pub(crate) fn add_process(name: &str, command_line: Vec<u8>, main: AnyMain) -> NodeId {
     super::install();
-    // Libraries start as many threads as there are CPUs.
-    LINKED.kernel.set_processors(with_world(|world| world.workers.count).unwrap_or(1));
     world::add_node(name, None, Some(Rc::new(move |node| start(node, command_line.clone(), main.clone()))))
 }
 
@@ -175,6 +173,8 @@ impl Drop for Process {
 
 /// Runs the main function, and ends the process.
 fn run(main: &AnyMain) -> ! {
+    // Libraries start as many threads as there are CPUs.
+    guard::unguarded(|| LINKED.kernel.set_processors(with_world(WorldState::draw_workers).unwrap_or(1)));
     let result = catch_unwind(AssertUnwindSafe(|| main()));
     answer(|| match result {
         Ok(result) => end(Exit::Code(result.is_err().into()), result.err()),

@@ -36,6 +36,7 @@ mod waiting;
 pub use crate::linux::interpose::points::point;
 pub(crate) use hosted::on_threads;
 pub(crate) use life::add_process;
+pub use thread::dismiss_threads;
 pub(crate) use thread::stacks;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -55,6 +56,8 @@ struct Linked {
     /// The latest process of each node.
     processes: RefCell<BTreeMap<NodeId, Rc<Running>>>,
     threads: RefCell<BTreeMap<libc::pthread_t, &'static Thread>>,
+    /// The threads that are no spare ones, including those that have not had a turn yet.
+    real_threads: RefCell<Vec<&'static Thread>>,
     preemption: points::Preemption,
     parked: parked::Parked,
     retained: retained::Retained,
@@ -77,6 +80,7 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         kernel: Kernel::default(),
         processes: RefCell::default(),
         threads: RefCell::default(),
+        real_threads: RefCell::default(),
         preemption: points::Preemption::default(),
         parked: parked::Parked::default(),
         retained: retained::Retained::new(),

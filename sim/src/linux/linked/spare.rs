@@ -7,6 +7,7 @@
 use std::cell::Cell;
 use std::ffi::{c_int, c_void};
 use std::mem::zeroed;
+use std::ops::Range;
 use std::ptr::null_mut;
 use std::sync::OnceLock;
 
@@ -14,12 +15,14 @@ use libc::{pthread_attr_t, pthread_t};
 
 use super::life::STACK;
 use super::turn::Turn;
+use crate::linux::fork::IS_IDLE;
 use crate::linux::interpose::process::ThreadMain;
 use crate::linux::interpose::spawn::WaitingThread;
 use crate::linux::kernel::Shared;
 use crate::linux::syscall::page_size;
 
-/// Some spare threads with equal stacks. A run that needs more, or other sizes, starts real threads.
+/// Some spare threads with equal stacks. A run that needs more, or other sizes, starts real threads, and
+/// [dismisses](super::thread::dismiss_threads) them at its end.
 struct Supply {
     stack_size: usize,
     count: usize,
@@ -34,7 +37,7 @@ pub(super) struct Spare {
     pub(super) turn: Turn,
     /// The tid of its kernel thread. libc records it as the owner of locks, so no other thread may have it.
     pub(super) id: Cell<i32>,
-    stack_size: usize,
+    stack: Range<usize>,
     number: Cell<pthread_t>,
     is_taken: Cell<bool>,
     work: Cell<Option<Work>>,
@@ -56,7 +59,7 @@ fn spares() -> impl Iterator<Item = &'static Spare> {
 
 /// Returns the address space of the stacks, by which [`prepare`] has raised the limit.
 pub(super) fn reserved_bytes() -> u64 {
-    spares().map(|spare| spare.stack_size as u64).sum()
+    spares().map(|spare| spare.stack.len() as u64).sum()
 }
 
 /// Starts the spare threads of a fork server, or fewer if the platform or a resource limit prevents it.
@@ -69,6 +72,7 @@ pub(super) fn prepare() {
     super::exit::clean_up();
     let sizes = SUPPLIES.iter().flat_map(|supply| std::iter::repeat_n(supply.stack_size, supply.count));
     SPARES.get_or_init(|| sizes.map_while(|size| make_room(size).and_then(|()| start(size))).collect());
+    IS_IDLE.get_or_init(|| |memory| spares().any(|spare| spare.stack == *memory && !spare.is_taken.get()));
 }
 
 /// Raises the limit on the address space, so that a stack takes nothing from the code under test.
@@ -84,26 +88,25 @@ fn make_room(bytes: usize) -> Option<()> {
 }
 
 fn start(stack_size: usize) -> Option<&'static Shared<Spare>> {
-    let spare = Spare {
-        turn: Turn::of_spare(),
-        id: Cell::new(0),
-        stack_size,
-        number: Cell::new(0),
-        is_taken: Cell::new(false),
-        work: Cell::new(None),
-        result: Cell::new(null_mut()),
-    };
     let guard = page_size() as usize;
     let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_STACK;
     // SAFETY: the new thread uses the spare only while this one waits for it. Its stack is new memory that is never
     // unmapped, and the attributes are initialised before their use.
     unsafe {
-        let spare: &'static Shared<Spare> = Box::leak(Box::new(Shared::new(spare)));
         let memory =
             libc::mmap(null_mut(), guard + stack_size, libc::PROT_READ | libc::PROT_WRITE, flags, -1, 0);
         if memory == libc::MAP_FAILED || libc::mprotect(memory, guard, libc::PROT_NONE) != 0 {
             return None;
         }
+        let spare: &'static Shared<Spare> = Box::leak(Box::new(Shared::new(Spare {
+            turn: Turn::of_spare(),
+            id: Cell::new(0),
+            stack: memory.addr() + guard..memory.addr() + guard + stack_size,
+            number: Cell::new(0),
+            is_taken: Cell::new(false),
+            work: Cell::new(None),
+            result: Cell::new(null_mut()),
+        })));
         let (mut attributes, mut number) = (zeroed(), 0);
         libc::pthread_attr_init(&raw mut attributes);
         libc::pthread_attr_setstack(&raw mut attributes, memory.byte_add(guard), stack_size);
@@ -138,7 +141,7 @@ extern "C" fn begin(spare: *mut c_void) -> *mut c_void {
 
 /// Reserves a spare thread with a stack of this size, if one is left.
 pub(super) fn take(stack_size: usize) -> Option<&'static Spare> {
-    let spare = spares().find(|spare| spare.stack_size == stack_size && !spare.is_taken.get())?;
+    let spare = spares().find(|spare| spare.stack.len() == stack_size && !spare.is_taken.get())?;
     spare.is_taken.set(true);
     Some(spare)
 }

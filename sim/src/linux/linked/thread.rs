@@ -83,7 +83,9 @@ impl Thread {
             answer: Cell::new(None),
         };
         // SAFETY: only the threads of this world reach it, each in its turn.
-        Box::leak(Box::new(unsafe { Shared::new(state) }))
+        let thread: &'static Shared<Thread> = Box::leak(Box::new(unsafe { Shared::new(state) }));
+        LINKED.real_threads.borrow_mut().extend(spare.is_none().then_some(&**thread));
+        thread
     }
 
     /// Starts a thread of std with the stack of a main thread. It calls `main` in its first turn.
@@ -121,7 +123,13 @@ impl Thread {
         if self.spare.is_some() {
             return true;
         }
-        // Wait for the kernel thread to exit: it still frees memory, which affects later addresses.
+        // The kernel thread still frees memory, which affects later addresses.
+        self.await_exit();
+        self.turn.free();
+        true
+    }
+
+    fn await_exit(&self) {
         // SAFETY: asks only whether the thread exists.
         while unsafe {
             libc::syscall(libc::SYS_tgkill, std::process::id(), self.id.load(Ordering::Relaxed), 0)
@@ -129,8 +137,6 @@ impl Thread {
         {
             std::thread::yield_now();
         }
-        self.turn.free();
-        true
     }
 
     /// Runs the thread until it blocks or ends, within the step of other code.
@@ -266,6 +272,16 @@ pub(crate) fn stacks(places: bool) -> Vec<Stack> {
         Some(Stack { task, name, backtrace, tasks })
     };
     threads.into_iter().filter_map(stack).collect()
+}
+
+/// Ends the kernel threads that a run has started because it had no spare ones left, so that its fork can be reused.
+/// The world must have ended.
+pub fn dismiss_threads() {
+    if any_process().is_some() {
+        let mut threads = LINKED.real_threads.take();
+        threads.retain(|thread| thread.turn.dismiss());
+        threads.into_iter().for_each(Thread::await_exit);
+    }
 }
 
 /// Returns how often the running thread has let others run.

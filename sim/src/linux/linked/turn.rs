@@ -14,6 +14,8 @@ enum Side {
     Thread,
     /// The thread has ended, and the world continues.
     Ended,
+    /// The world has ended, and the kernel thread exits without running any more of the thread's code.
+    Dismissed,
 }
 
 pub(super) struct Turn {
@@ -93,6 +95,15 @@ impl Turn {
         self.pause();
     }
 
+    /// Makes the sleeping kernel thread exit. Returns `false` if there is none.
+    pub(super) fn dismiss(&self) -> bool {
+        let is_asleep = self.switch.is_allowed && !self.is_of_spare && self.is(Side::World);
+        if is_asleep {
+            self.pass(Side::Dismissed);
+        }
+        is_asleep
+    }
+
     /// Returns whether the thread has its turns on the kernel thread of the world.
     pub(super) fn switches(&self) -> bool {
         self.switch.is_allowed
@@ -127,6 +138,10 @@ impl Turn {
 extern "C" fn sleep(turn: &Turn) {
     turn.pass(Side::World);
     turn.wait_while(Side::World);
+    if turn.is(Side::Dismissed) {
+        // SAFETY: ends only this kernel thread, whose stack and variables no code will use again.
+        unsafe { on_host(Call { number: libc::SYS_exit, arguments: [0; 6] }) };
+    }
 }
 
 /// Calls the kernel directly: the functions of libc are this crate's and use static variables.

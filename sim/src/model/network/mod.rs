@@ -297,8 +297,9 @@ impl Net {
     /// Returns the index of a type of message.
     #[inline(never)]
     fn kind(&mut self, name: &'static str) -> u16 {
-        // Equal strings may have different pointers.
-        let known = self.kinds.iter().position(|kind| *kind == name);
+        // Comparing pointers is faster, but equal strings may have different ones.
+        let same = self.kinds.iter().position(|kind| std::ptr::eq(*kind, name));
+        let known = same.or_else(|| self.kinds.iter().position(|kind| *kind == name));
         let index = known.unwrap_or_else(|| {
             self.kinds.push(name);
             self.tallies.extend([Tally::default(); 2]);

@@ -99,7 +99,7 @@ impl World {
         if !cfg!(has_kernel) {
             return self.refuse_node(name, super::NO_EXECUTABLES);
         }
-        crate::guard::trial::abandon();
+        crate::guard::trial::abandon(&"an executable");
         crate::guard::progress::forbid_reuse();
         let handle = match Handle::new(program) {
             Ok(handle) => Rc::new(handle),

@@ -6,11 +6,12 @@ use std::time::Duration;
 use stormglass_checker::workloads::Operation;
 use stormglass_sim::guard::unguarded;
 
+use super::erased::{AnyOp, AnyReply};
 use super::{Classify, OperationClass};
 use crate::cluster::VALID;
 use crate::cluster::engine::{OpEnding, Purpose};
 use crate::cluster::misfits::Misfit;
-use crate::cluster::run_history::{OpenCall, RunHistory, attempt_of};
+use crate::cluster::run_history::{OpenCall, RunHistory, attempt_of, ending_of};
 use crate::recovery::{Attempt, DataAccess};
 use crate::workloads::codec::Codec;
 use crate::{Stage, Violation};
@@ -32,16 +33,16 @@ impl OperationClass {
 ///
 /// A client reports each operation with `call`, then with `set_session` for each server that it tries, and at last with
 /// `answer` or `fail`, unless the outcome is unknown. A reply of the wrong form ends the run.
-pub(crate) struct OpHistory<Op, Reply> {
+pub(crate) struct OpHistory {
     pub(crate) stage: Stage,
     pub(crate) untyped: Rc<RunHistory>,
-    pub(crate) codec: Rc<dyn Codec<Op, Reply>>,
-    pub(crate) classify: Classify<Op>,
+    pub(crate) codec: Rc<dyn Codec<AnyOp, AnyReply>>,
+    pub(crate) classify: Classify<AnyOp>,
 }
 
 // `unguarded` runs a closure as code of the simulator, so that no thread is preempted while it borrows the history.
-impl<Op, Reply> OpHistory<Op, Reply> {
-    pub(crate) fn classify(&self, op: &Op) -> OperationClass {
+impl OpHistory {
+    pub(crate) fn classify(&self, op: &AnyOp) -> OperationClass {
         unguarded(|| (self.classify)(op))
     }
 
@@ -49,7 +50,7 @@ impl<Op, Reply> OpHistory<Op, Reply> {
         unguarded(|| self.untyped.describe_latest(client))
     }
 
-    pub(crate) fn call(&self, client: &str, op: &Op, purpose: Purpose) -> OpenCall {
+    pub(crate) fn call(&self, client: &str, op: &AnyOp, purpose: Purpose) -> OpenCall {
         unguarded(|| {
             let mut request = self.codec.request(op);
             // `final_from` is set once the final reads have begun.
@@ -69,14 +70,15 @@ impl<Op, Reply> OpHistory<Op, Reply> {
         unguarded(|| self.untyped.set_session(call, session as u32));
     }
 
-    pub(crate) fn answer(&self, call: OpenCall, op: &Op, reply: Reply) -> OpEnding {
+    pub(crate) fn answer(&self, call: OpenCall, op: &AnyOp, reply: AnyReply) -> OpEnding {
         let record = || match self.codec.answered(op, &reply) {
             Ok(answered) => {
+                let ending = ending_of(&answered);
                 self.untyped.answer(call, answered, self.codec.describe(op, Some(&reply)));
                 if call.purpose.is_checked() {
                     self.codec.keep(call.index, op, Some(reply));
                 }
-                self.untyped.attempt(call).ending
+                ending
             }
             Err(expected) => {
                 let witness = format!("the reply to `{}` must be {expected}", self.codec.describe(op, None));

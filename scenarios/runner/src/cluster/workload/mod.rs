@@ -2,6 +2,7 @@
 
 pub(crate) mod built_in;
 pub(crate) mod custom;
+pub(crate) mod erased;
 mod history;
 
 use std::cell::RefCell;
@@ -11,6 +12,7 @@ use std::rc::Rc;
 use stormglass_checker::{Model, Phrase};
 
 use self::custom::ModelCodec;
+use self::erased::{AnyOp, AnyReply};
 use self::history::OpHistory;
 use super::Anomaly;
 use super::engine::ReplyTally;
@@ -187,14 +189,16 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             checker: Some(checker),
         }
     }
+}
 
+impl Workload<AnyOp, AnyReply> {
     /// Opens the history of a run. Fails if nothing would be checked, or if the check cannot use one of the options.
     pub(super) fn start(
         self,
         stage: &Stage,
         tally: SharedTally,
         checks_convergence: bool,
-    ) -> Result<ActiveWorkload<Op, Reply>, String> {
+    ) -> Result<ActiveWorkload, String> {
         validate(&self.rules)?;
         if self.rules.budget.is_some() && self.rules.model().is_none() && !self.has_own_model() {
             return Err("`budget` limits a search, which the check of this workload does not make".to_owned());
@@ -207,9 +211,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         let history = OpHistory { stage: stage.clone(), untyped, codec: self.codec, classify: self.classify };
         Ok(ActiveWorkload { generator: RefCell::new(self.generator), final_reads: self.final_reads, history })
     }
-}
 
-impl<Op, Reply> Workload<Op, Reply> {
     pub(crate) fn has_own_model(&self) -> bool {
         self.rules.has_own_model() && self.checker.is_some()
     }
@@ -237,10 +239,10 @@ fn classify<M: Model>(model: &M, input: &M::Input) -> OperationClass {
 }
 
 /// A workload during a run.
-pub(crate) struct ActiveWorkload<Op, Reply> {
-    pub(crate) generator: RefCell<Box<dyn Generate<Op, Reply>>>,
-    pub(crate) final_reads: Option<Vec<Op>>,
-    pub(crate) history: OpHistory<Op, Reply>,
+pub(crate) struct ActiveWorkload {
+    pub(crate) generator: RefCell<Box<dyn Generate<AnyOp, AnyReply>>>,
+    pub(crate) final_reads: Option<Vec<AnyOp>>,
+    pub(crate) history: OpHistory,
 }
 
 /// Draws operations with the user's function, and remembers those that can serve as probes and final reads.

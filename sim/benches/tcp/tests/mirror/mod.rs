@@ -35,7 +35,7 @@ async fn call(server: u64, request: &Request, millis: u64) -> Option<u64> {
     timeout(Duration::from_millis(millis), attempt).await.ok()?.ok()?
 }
 
-pub async fn serve(id: u64) -> io::Result<()> {
+pub(crate) async fn serve(id: u64) -> io::Result<()> {
     let listener = TcpListener::bind("0.0.0.0:8000").await?;
     let data = Arc::new(Mutex::new(BTreeMap::<u64, u64>::new()));
     loop {
@@ -57,7 +57,7 @@ pub async fn serve(id: u64) -> io::Result<()> {
     }
 }
 
-pub async fn client(key: u64) {
+pub(crate) async fn client(key: u64) {
     let mut checked = 0;
     for value in 1..=25 {
         sleep(Duration::from_millis(300)).await;

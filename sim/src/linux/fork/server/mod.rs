@@ -25,6 +25,7 @@ use super::progress::Page;
 use super::{Side, end, fork, interpret, watch_until_readable};
 use crate::guard::{ForkError, ForkPurpose};
 use channel::{AGAIN, END, Event, FORK, FORK_FOR_REUSE, Mailbox, Socket};
+pub(crate) use snapshot::IS_IDLE;
 
 /// A copy of this process that answers each request in a fork of itself.
 pub struct ForkServer {
@@ -107,6 +108,12 @@ impl ForkServer {
     pub fn latest_step(&self) -> Option<String> {
         let state = self.link.page.state();
         Some(state.description()).filter(|text| !text.is_empty() && self.status().is_answering)
+    }
+
+    /// Returns what has made the latest request end with [`EXIT`](crate::guard::EXIT), if it has.
+    pub fn cause_of_exit(&self) -> Option<String> {
+        let state = self.link.page.state();
+        state.has_exited().then(|| state.description())
     }
 
     /// Returns the CPU time of all answers so far.

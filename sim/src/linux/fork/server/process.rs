@@ -12,6 +12,7 @@ use super::heap::Heap;
 use super::snapshot::{Snapshot, Storage};
 use crate::guard::ForkPurpose;
 use crate::linux::fork::{self, processor_time, processor_time_of_children, progress};
+use crate::linux::interpose::points::Search;
 use crate::linux::interpose::trap;
 use crate::linux::syscall::page_size;
 
@@ -38,10 +39,10 @@ pub(super) fn serve(
     // Many owners never ask, so the rest waits until now.
     let mut command = next_command();
     match purpose {
-        ForkPurpose::General => fork::prepare(),
+        ForkPurpose::General => fork::prepare(Search::InThisProcess),
         ForkPurpose::Trials => fork::prepare_trials(),
         ForkPurpose::Threads(prepare_threads) => {
-            fork::prepare();
+            fork::prepare(Search::OncePerProgram);
             prepare_threads();
         }
     }

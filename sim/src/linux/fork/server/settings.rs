@@ -27,12 +27,11 @@ impl ProcessSettings {
         }
     }
 
-    pub(super) fn has_same_heap_end(&self) -> bool {
-        heap_end() == self.heap_end
-    }
-
     /// Returns whether it has worked.
-    pub(super) fn restore(&self) -> bool {
+    ///
+    /// # Safety
+    /// Nothing may use the memory by which the heap has grown since, and libc's record of its end must be restored next.
+    pub(super) unsafe fn restore(&self) -> bool {
         // SAFETY: these are values that Linux has returned.
         unsafe {
             FAULTS
@@ -40,6 +39,7 @@ impl ProcessSettings {
                 .zip(&self.actions)
                 .all(|(signal, action)| libc::sigaction(signal, action, null_mut()) == 0)
                 && libc::setrlimit(libc::RLIMIT_AS, &raw const self.memory_limit) == 0
+                && libc::syscall(libc::SYS_brk, self.heap_end) == self.heap_end
         }
     }
 }

@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::ptr::null_mut;
+use std::sync::OnceLock;
 
 use super::settings::ProcessSettings;
 use crate::linux::fork::page_map::PageMap;
@@ -20,12 +21,17 @@ const MAX_REGIONS: usize = 512;
 /// The longest text of `/proc/self/maps`.
 const MAX_LISTING: usize = 64 << 10;
 
+/// Tells whether a mapping is known to be unchanged by the latest run, as the stack of a spare thread that it has not used.
+pub(crate) static IS_IDLE: OnceLock<fn(&Range<usize>) -> bool> = OnceLock::new();
+
 /// The memory that holds a snapshot, and is no part of it.
 pub(super) struct Storage {
     listing: [u8; MAX_LISTING],
     later_listing: [u8; MAX_LISTING],
     /// The mappings without a file. Their untouched pages are not saved.
     anonymous: List<Range<usize>, MAX_REGIONS>,
+    /// For each of these, whether the latest run may have changed it.
+    is_used: [bool; MAX_REGIONS],
     /// The ranges between the mappings, in which a run may have left its own.
     gaps: List<Range<usize>, MAX_REGIONS>,
     /// The addresses of the saved pages, in ascending order.
@@ -125,12 +131,11 @@ impl Snapshot<'_> {
         })
     }
 
-    /// Returns whether the process has one thread, the same end of the heap and no further descriptor.
+    /// Returns whether the process has one thread, and no further descriptor.
     fn fits(&self) -> bool {
         // The folder has two links and one for each thread. A thread that has been joined may still be exiting.
         let is_alone = || fs::metadata("/proc/self/task").is_ok_and(|folder| folder.nlink() == 3);
         (is_alone() || (0..10).inspect(|_| std::thread::yield_now()).any(|_| is_alone()))
-            && self.settings.has_same_heap_end()
             && self.maps.try_clone().is_ok_and(|copy| copy.as_raw_fd() == self.free_descriptor)
     }
 
@@ -156,7 +161,7 @@ impl Snapshot<'_> {
     /// snapshot. If this fails, the process must end without using its heap.
     pub(super) unsafe fn restore(&mut self) -> bool {
         // SAFETY: no other thread exists, and the caller refers to nothing that a run has mapped.
-        if !(self.fits() && unsafe { self.restore_mappings() } && self.settings.restore()) {
+        if !(self.fits() && unsafe { self.settings.restore() && self.restore_mappings() }) {
             return false;
         }
         let size = page_size() as usize;
@@ -167,13 +172,27 @@ impl Snapshot<'_> {
                 unsafe { (page as *mut u8).write_bytes(0, size) };
             }
         };
-        let mut regions = self.storage.anonymous.items().iter();
-        if regions.any(|region| self.page_map.touched(region.clone(), &mut clear).is_err()) {
+        // This is asked first, since the answers are in memory that is about to be restored.
+        let (regions, is_used) = (self.storage.anonymous.items(), &mut self.storage.is_used);
+        let is_idle = IS_IDLE.get().copied().unwrap_or(|_| false);
+        regions.iter().zip(&mut *is_used).for_each(|(region, is_used)| *is_used = !is_idle(region));
+        let with_use =
+            |wanted| regions.iter().zip(&*is_used).filter(move |it| *it.1 == wanted).map(|it| it.0);
+        if with_use(true).any(|region| self.page_map.touched(region.clone(), &mut clear).is_err()) {
             return false;
         }
+        let mut idle = with_use(false).peekable();
         for (page, copy) in saved.iter().zip(self.storage.content.chunks(size)) {
+            while idle.next_if(|region| region.end <= *page).is_some() {}
+            if idle.peek().is_some_and(|region| region.contains(page)) {
+                continue;
+            }
             // SAFETY: the page is still writable, and no other thread exists.
-            unsafe { (*page as *mut u8).copy_from_nonoverlapping(copy.as_ptr(), size) };
+            let page = unsafe { std::slice::from_raw_parts_mut(*page as *mut u8, size) };
+            // Most pages are unchanged. Writing one would make Linux copy it, since the server shares it.
+            if page != copy {
+                page.copy_from_slice(copy);
+            }
         }
         true
     }

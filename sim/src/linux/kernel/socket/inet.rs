@@ -21,9 +21,10 @@ pub(super) fn with_network<R>(f: impl FnOnce(&mut WorldState) -> Result<R>) -> R
         let earlier = world.wakers.len();
         let result = world.with_immediate_loopback(context, f);
         if world.wakers.len() > earlier {
-            let wakers = world.wakers.split_off(earlier);
+            // There is usually one, and then the list of the others allocates nothing.
+            let (last, others) = (world.wakers.pop(), world.wakers.split_off(earlier));
             drop(world);
-            wakers.into_iter().for_each(Waker::wake);
+            others.into_iter().chain(last).for_each(Waker::wake);
         }
         result
     });

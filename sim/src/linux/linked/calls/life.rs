@@ -42,7 +42,7 @@ fn leave() -> ! {
     let is_running = world().is_some();
     unguarded(|| {
         if is_running {
-            progress::exit();
+            progress::exit(&"`std::process::exit`");
         }
         let message =
             "a node of a simulated world has called std::process::exit: create it with World::process\n";

@@ -35,6 +35,8 @@ pub(crate) struct Queue {
     late: BinaryHeap<Reverse<Entry>>,
     /// The pages of the following ticks, each at its number modulo [`PAGES`]. Created at the first use.
     pages: Option<Box<[Vec<Entry>; PAGES]>>,
+    /// The memory of pages whose tick is over. The next page that needs some takes the latest, which is still in the cache.
+    unused: Vec<Vec<Entry>>,
     /// One bit per page: whether it has entries.
     marks: [u64; PAGES / 64],
     /// The entries that were beyond the last page when they were planned.
@@ -55,6 +57,7 @@ impl Queue {
             sorted: Vec::new(),
             late: BinaryHeap::new(),
             pages: None,
+            unused: Vec::new(),
             marks: [0; PAGES / 64],
             far: BinaryHeap::new(),
             sequence: 0,
@@ -151,7 +154,10 @@ impl Queue {
         let (tick, entry) = (at >> SHIFT, Entry { at, sequence, planned });
         if is_on_page(tick, self.tick) {
             let pages = self.pages.get_or_insert_with(|| Box::new([const { Vec::new() }; PAGES]));
-            pages[tick as usize % PAGES].reserve(FEW);
+            let page = &mut pages[tick as usize % PAGES];
+            if page.capacity() == 0 {
+                *page = self.unused.pop().unwrap_or_else(|| Vec::with_capacity(FEW));
+            }
             push_on_page(pages, &mut self.marks, entry);
         } else if tick <= self.tick {
             self.late.push(Reverse(entry));
@@ -231,7 +237,8 @@ impl Queue {
             let page = self.tick as usize % PAGES;
             self.marks[page / 64] &= !(1 << (page % 64));
             if let Some(pages) = &mut self.pages {
-                std::mem::swap(&mut self.sorted, &mut pages[page]);
+                let emptied = std::mem::replace(&mut self.sorted, std::mem::take(&mut pages[page]));
+                self.unused.push(emptied);
             }
             if self.stale > 0 {
                 let before = self.sorted.len();

@@ -6,6 +6,7 @@
 use std::future::poll_fn;
 use std::time::Duration;
 
+use futures::future::LocalBoxFuture;
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, Schedule};
 
@@ -56,10 +57,12 @@ impl ClientTracker {
         state.paused_until = state.paused_until.max(self.world.now() + pause);
     }
 
-    pub(crate) async fn await_all(&self, within: Duration) {
-        let describe = || self.describe_unfinished();
-        let none_stuck = Vec::new;
-        self.wait_for(within, "every client finishes", WaitGoal::Clients, &describe, &none_stuck).await;
+    /// The box keeps the code of this future out of the user's crate.
+    pub(crate) fn await_all(&self, within: Duration) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async move {
+            let (describe, none_stuck) = (|| self.describe_unfinished(), Vec::new);
+            self.wait_for(within, "every client finishes", WaitGoal::Clients, &describe, &none_stuck).await;
+        })
     }
 
     /// The non-generic body of [`converges`](crate::Stage::converges), so that it is compiled once. `stuck`

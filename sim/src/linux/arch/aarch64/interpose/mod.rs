@@ -94,7 +94,7 @@ unsafe extern "C" fn handle(registers: &mut [u64; 32], instruction: u32) {
 }
 
 /// Does nothing, because only the code of x86-64 is rewritten.
-pub(crate) fn find_points(_has_compiled_points: bool) {}
+pub(crate) fn find_points(_has_compiled_points: bool, _: crate::linux::interpose::points::Search) {}
 
 pub(crate) fn place_points() -> Result<(), &'static str> {
     Err("an ordinary build has them only on x86-64")

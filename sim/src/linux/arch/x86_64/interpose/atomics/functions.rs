@@ -41,7 +41,7 @@ const EXEMPT: [&str; 16] = [
 
 /// The beginnings of the paths of functions that only keep books. They make nine in ten operations of a server, and switches
 /// there would take the place of those between the program's own operations.
-const BOOKKEEPING: [&str; 17] = [
+const BOOKKEEPING: [&str; 18] = [
     // Newer versions of Rust define the two types in `rcs::arc`.
     "alloc::rcs::arc::Arc as core::clone::Clone",
     "alloc::rcs::arc::Weak as core::ops::drop::Drop",
@@ -58,6 +58,7 @@ const BOOKKEEPING: [&str; 17] = [
     "tokio::runtime::signal::",
     "tokio::runtime::task::list::",
     "tokio::runtime::time::",
+    "tokio::time::clock::",
     "tokio::util::atomic_cell::",
     "tokio::util::sharded_list::",
 ];

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind};
+use serde::{Deserialize, Serialize};
 
 use super::folded;
 use super::functions::Treatment;
@@ -26,6 +27,7 @@ const LONG_NOP: [u8; 3] = [0x0f, 0x1f, 0x80];
 const STUBS_SIZE: usize = 16 << 20;
 
 /// New bytes for a place in the code of this program.
+#[derive(Serialize, Deserialize)]
 pub(super) struct Patch {
     pub(super) address: usize,
     pub(super) bytes: Vec<u8>,
@@ -46,6 +48,17 @@ impl Patch {
         self.bytes.extend_from_slice(&distance(self.end() + 4, target));
     }
 
+    /// Returns one patch with the effect of several, which are in ascending order. It keeps the code between them.
+    pub(super) fn joining(patches: &[Patch]) -> Patch {
+        let (address, end) = (patches[0].address, patches.iter().map(Patch::end).max().unwrap_or(0));
+        // SAFETY: the patches, and so the bytes between them, lie within the code of this program.
+        let mut bytes = unsafe { std::slice::from_raw_parts(address as *const u8, end - address) }.to_vec();
+        for patch in patches {
+            bytes[patch.address - address..patch.end() - address].copy_from_slice(&patch.bytes);
+        }
+        Patch { address, bytes }
+    }
+
     pub(super) fn is_in_place(&self) -> bool {
         // SAFETY: a patch lies within the code of this program.
         unsafe { std::slice::from_raw_parts(self.address as *const u8, self.bytes.len()) == self.bytes }
@@ -56,21 +69,52 @@ fn distance(from: usize, to: usize) -> [u8; 4] {
     i32::try_from(to.wrapping_sub(from).cast_signed()).expect("the stubs are near the program").to_le_bytes()
 }
 
+#[derive(Serialize, Deserialize)]
 pub(super) struct Patches {
+    stubs: Patch,
+    /// They are in ascending order.
     pub(super) jumps: Vec<Patch>,
     /// The address of each moved instruction in its stub, in ascending order, and its original address.
     moved: Vec<(usize, usize)>,
 }
 
 impl Patches {
+    /// Makes the stubs executable code. Returns `None` if their addresses are taken, or the host forbids it.
+    pub(super) fn with_stubs_in_place(mut self) -> Option<Patches> {
+        let (start, bytes) = (self.stubs.address as *mut u8, std::mem::take(&mut self.stubs.bytes));
+        let size = bytes.len().max(1);
+        map(self.stubs.address, size, libc::PROT_READ | libc::PROT_WRITE)?;
+        // SAFETY: this memory is new, and no code uses it yet.
+        unsafe {
+            start.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
+            (libc::mprotect(start.cast(), size, libc::PROT_READ | libc::PROT_EXEC) == 0).then_some(self)
+        }
+    }
+
     pub(super) fn origin_of(&self, address: usize) -> Option<usize> {
         Some(self.moved[self.moved.binary_search_by_key(&address, |(copy, _)| *copy).ok()?].1)
     }
 }
 
+/// Maps new memory at an address, unless that is taken.
+fn map(address: usize, size: usize, access: libc::c_int) -> Option<()> {
+    let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE;
+    // SAFETY: asks for new memory, and replaces none.
+    (unsafe { libc::mmap(address as *mut _, size, access, flags, -1, 0) }.addr() == address).then_some(())
+}
+
+/// An operation in a stub, whose points are counted together.
+struct Shortcut<'a> {
+    instruction: &'a Instruction,
+    bytes: &'a [u8],
+    /// The addresses of the operation in the stub.
+    copy: Range<usize>,
+}
+
 pub(super) struct Rewriter {
     stubs: Patch,
-    patches: Patches,
+    jumps: Vec<Patch>,
+    moved: Vec<(usize, usize)>,
     /// The stub through which each operation that is a function is called.
     callers: BTreeMap<usize, usize>,
     /// The addresses of the functions that are rewritten. The linker may have given one several names.
@@ -78,40 +122,30 @@ pub(super) struct Rewriter {
 }
 
 impl Rewriter {
-    /// Reserves memory for stubs that a jump can reach. The heap begins after the program, so it is either below the
+    /// Finds free addresses for stubs that a jump can reach. The heap begins after the program, so it is either below the
     /// program or far above it.
     pub(super) fn near(image: &Image) -> Option<Rewriter> {
         let start = image.text.start & !(page_size() as usize - 1);
-        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE;
-        let reserve = |address: &usize| {
-            // SAFETY: asks for new memory, and replaces none.
-            unsafe {
-                libc::mmap(*address as *mut _, STUBS_SIZE, libc::PROT_NONE, flags, -1, 0).addr() == *address
-            }
+        let is_free = |address: &usize| {
+            // SAFETY: removes the mapping that was just made.
+            let unmap = |()| unsafe { libc::munmap(*address as *mut _, STUBS_SIZE) };
+            map(*address, STUBS_SIZE, libc::PROT_NONE).map(unmap).is_some()
         };
         let below = (1..32).filter_map(|step| start.checked_sub(step * STUBS_SIZE));
         let above = (96..112).map(|step| start + step * STUBS_SIZE);
-        below.chain(above).find(reserve).map(Rewriter::at)
+        below.chain(above).find(is_free).map(Rewriter::at)
     }
 
     fn at(address: usize) -> Rewriter {
-        let patches = Patches { jumps: Vec::new(), moved: Vec::new() };
-        Rewriter { stubs: Patch::at(address), patches, callers: BTreeMap::new(), done: BTreeSet::new() }
+        let (jumps, moved, callers, done) = Default::default();
+        Rewriter { stubs: Patch::at(address), jumps, moved, callers, done }
     }
 
-    /// Makes the stubs executable, and returns the rest of their address space.
+    /// Returns `None` if the stubs do not fit into their address space.
     pub(super) fn finish(self) -> Option<Patches> {
-        let (start, bytes) = (self.stubs.address as *mut u8, &self.stubs.bytes);
-        let size = bytes.len().next_multiple_of(page_size() as usize);
-        // SAFETY: all of this concerns the memory that `near` has reserved, which no code uses yet.
-        unsafe {
-            let protect = |access| (libc::mprotect(start.cast(), size, access) == 0).then_some(());
-            libc::munmap(start.add(size).cast(), STUBS_SIZE.checked_sub(size)?);
-            protect(libc::PROT_READ | libc::PROT_WRITE)?;
-            start.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
-            protect(libc::PROT_READ | libc::PROT_EXEC)?;
-        }
-        Some(self.patches)
+        let Rewriter { stubs, mut jumps, moved, .. } = self;
+        jumps.sort_unstable_by_key(|jump| jump.address);
+        (stubs.bytes.len() <= STUBS_SIZE).then_some(Patches { stubs, jumps, moved })
     }
 
     /// Treats the start of a function, and gives points to its sites. It leaves out the rare site that has no window.
@@ -149,7 +183,7 @@ impl Rewriter {
                     patch.add_relative(&[prefix, 0x8d, operands], self.caller_of(callee));
                 }
             }
-            self.patches.jumps.push(patch);
+            self.jumps.push(patch);
             free = index + 1;
         }
     }
@@ -184,12 +218,17 @@ impl Rewriter {
         let mut patch = Patch::at(body.instructions[window.start].ip() as usize);
         patch.add_relative(&JUMP, self.stubs.end());
         patch.bytes.resize(JUMP_SIZE.max(end - patch.address), TRAP);
-        self.patches.jumps.push(patch);
+        self.jumps.push(patch);
         self.stubs.bytes.extend_from_slice(first);
+        let mut shortcuts = Vec::new();
         for index in window {
             let instruction = &body.instructions[index];
             let site =
                 body.sites.binary_search_by_key(&index, |(index, _)| *index).ok().map(|at| body.sites[at].1);
+            if site == Some(Site::Operation) && overwrites_flags(instruction) {
+                shortcuts.push(self.add_shortcut(instruction, body.bytes(instruction)));
+                continue;
+            }
             if site.is_some() {
                 self.add_point(instruction, &[], &[]);
             }
@@ -205,6 +244,27 @@ impl Rewriter {
             }
         }
         self.stubs.add_relative(&JUMP, end);
+        shortcuts.into_iter().for_each(|shortcut| self.add_long_way(shortcut));
+    }
+
+    /// Adds an operation whose two points are counted without a call. Nearly always neither of them is the last.
+    fn add_shortcut<'a>(&mut self, instruction: &'a Instruction, bytes: &'a [u8]) -> Shortcut<'a> {
+        self.stubs.add_relative(&routines::count_two_points(), self.stubs.end());
+        let start = self.stubs.end();
+        self.add_moved(instruction, bytes);
+        Shortcut { instruction, bytes, copy: start..self.stubs.end() }
+    }
+
+    /// Adds the code to which a shortcut jumps if one of its points is the last. It passes them one by one.
+    fn add_long_way(&mut self, Shortcut { instruction, bytes, copy }: Shortcut<'_>) {
+        let to_here = distance(copy.start, self.stubs.end());
+        let jump_end = copy.start - self.stubs.address;
+        self.stubs.bytes[jump_end - to_here.len()..jump_end].copy_from_slice(&to_here);
+        self.stubs.bytes.extend(routines::uncount_two_points());
+        self.add_point(instruction, &[], &[]);
+        self.add_moved(instruction, bytes);
+        self.add_point(instruction, &[], &[]);
+        self.stubs.add_relative(&JUMP, copy.end);
     }
 
     /// Adds a point between some instructions, which may use the four words at the stack pointer.
@@ -235,7 +295,7 @@ impl Rewriter {
     /// Adds an instruction that does at its new address what this one does.
     fn add_moved(&mut self, instruction: &Instruction, bytes: &[u8]) {
         let stubs = &mut self.stubs;
-        self.patches.moved.push((stubs.end(), instruction.ip() as usize));
+        self.moved.push((stubs.end(), instruction.ip() as usize));
         let target = instruction.near_branch64() as usize;
         match (instruction.mnemonic(), instruction.op0_kind(), bytes) {
             // A call returns to its original place, since nothing can unwind through a stub.
@@ -299,6 +359,14 @@ fn window(body: &Body<'_>, site: usize, free: usize) -> Option<Range<usize>> {
     Some(window)
 }
 
+/// Returns whether no code needs the flags from before an operation. `inc` and `dec` keep the carry flag, but compilers
+/// treat them as if they did not.
+fn overwrites_flags(instruction: &Instruction) -> bool {
+    use Mnemonic::{Add, And, Cmpxchg, Dec, Inc, Or, Sub, Xadd, Xor};
+    instruction.has_lock_prefix()
+        && matches!(instruction.mnemonic(), Add | And | Cmpxchg | Dec | Inc | Or | Sub | Xadd | Xor)
+}
+
 fn continues(instruction: &Instruction) -> bool {
     !matches!(instruction.mnemonic(), Mnemonic::Jmp | Mnemonic::Ret)
 }
@@ -344,7 +412,8 @@ mod tests {
         body.sites = locked.map(|(index, _)| (index, Site::Operation)).collect();
         let mut rewriter = Rewriter::at(start() + 0x1000);
         rewriter.rewrite(&body, None);
-        let Rewriter { stubs, patches, .. } = rewriter;
+        let patches = rewriter.finish().unwrap();
+        let stubs = &patches.stubs;
         let decoder = Decoder::with_ip(64, &stubs.bytes, stubs.address as u64, DecoderOptions::NONE);
         let moved = decoder.into_iter().filter(|it| patches.origin_of(it.ip() as usize).is_some());
         (patches.jumps.iter().map(|it| (it.address - start(), it.end() - start())).collect(), moved.collect())
@@ -359,6 +428,21 @@ mod tests {
         // `lock add qword ptr [rip + 0x10], 7; ret`
         let (_, moved) = rewritten(&[&[0xf0, 0x48, 0x83, 0x05, 0x10, 0, 0, 0, 7, 0xc3]], &(0..0));
         assert_eq!((moved[0].ip_rel_memory_address() as usize, moved[0].immediate8()), (start() + 0x19, 7));
+    }
+
+    #[test]
+    fn a_shortcut_skips_its_count_in_the_simulator_and_its_long_way_returns_behind_it() {
+        let code = [&INCREMENT[..], &[0x31, 0xc0, 0xc3]].concat();
+        let mut body = Body::decode(&code, start(), &(0..0)).unwrap();
+        body.sites = vec![(0, Site::Operation)];
+        let mut rewriter = Rewriter::at(start() + 0x1000);
+        rewriter.rewrite(&body, None);
+        let Patch { address, bytes } = &rewriter.stubs;
+        let all = Vec::from_iter(Decoder::with_ip(64, bytes, *address as u64, DecoderOptions::NONE));
+        let [_, skip, _, to_long_way, operation, next, _, long_way, .., back] = all[..] else { panic!() };
+        assert!(operation.has_lock_prefix() && long_way.mnemonic() == Mnemonic::Add);
+        let targets = [skip, to_long_way, back].map(|jump| jump.near_branch64());
+        assert_eq!(targets, [operation.ip(), long_way.ip(), next.ip()]);
     }
 
     #[test]

@@ -39,6 +39,26 @@ pub(super) fn note_spinning() -> Vec<u8> {
     [&[0x64, 0xc6, 0x04, 0x25][..], &(offset_of(&MAY_SPIN) as u32).to_le_bytes(), &[1]].concat()
 }
 
+/// Returns the instructions that count both points of an operation at once, and that change the flags. They end with the
+/// opcode of a jump, which is taken if one of the two is the last point. Its distance must follow.
+pub(super) fn count_two_points() -> Vec<u8> {
+    let [role, left] = [offset_of(&ROLE), offset_of(&LEFT)].map(|offset| (offset as u32).to_le_bytes());
+    // `cmp byte ptr fs:[role], 0; je +16; sub qword ptr fs:[left], 2; jbe`
+    [
+        &[0x64, 0x80, 0x3c, 0x25][..],
+        &role,
+        &[0, 0x74, 16, 0x64, 0x48, 0x83, 0x2c, 0x25],
+        &left,
+        &[2, 0x0f, 0x86],
+    ]
+    .concat()
+}
+
+/// Returns the instruction that undoes this counting: `add qword ptr fs:[left], 2`.
+pub(super) fn uncount_two_points() -> Vec<u8> {
+    [&[0x64, 0x48, 0x83, 0x04, 0x25][..], &(offset_of(&LEFT) as u32).to_le_bytes(), &[2]].concat()
+}
+
 /// Counts a point, unless the simulator is running, whose role begins with a zero byte.
 ///
 /// The caller has moved the stack pointer below the red zone. Its next instruction is a `nop` of seven bytes, whose
