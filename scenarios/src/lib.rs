@@ -28,8 +28,8 @@ mod registry;
 pub use stormglass_checker as checker;
 pub use stormglass_frontends::cli;
 pub use stormglass_harness::{
-    Call, Client, Finding, History, Operations, Outcome, ReadResult, Seeds, Stage, Step, Story, Tested,
-    Verdict, Violation, ViolationKind, Weather, WriteResult, check, cluster, lies, linearizable,
+    Call, Client, Finding, History, Operations, Outcome, Published, ReadResult, Seeds, Stage, Step, Story,
+    Tested, Verdict, Violation, ViolationKind, Weather, WriteResult, check, cluster, lies, linearizable,
     maybe_cancel, story, use_fair_schedule, weather,
 };
 #[cfg(feature = "labs")]

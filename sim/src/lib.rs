@@ -169,7 +169,7 @@ pub use outcome::{Finding, FindingKind, Outcome, Tally};
 pub use schedule::strategy::Schedule;
 pub use seed::{ParseSeedError, Seed};
 pub use sim::Sim;
-pub use world::{Damage, Factory, IntoExit, World, notify_watchers};
+pub use world::{Damage, Factory, Held, IntoExit, World, notify_watchers};
 
 /// Random decisions. All of them come from named streams of the [`Seed`], can be recorded, and can be overridden
 /// one by one.

@@ -55,9 +55,9 @@ pub use stormglass_checker as checker;
 ///
 /// The test runs the function with many seeds, on all cores. When the function returns, its clients have a minute of virtual time
 /// to finish. A failure is reduced, explained in an HTML report, and kept in a file that later tests run first. The environment variable
-/// `STORMGLASS_SEED` makes the test run one seed only.
+/// `STORMGLASS_SEED` makes the test run one seed only. It then prints the log of a pass, and does not reduce a kept failure again.
 ///
-/// Settings are its arguments, as in `story(seeds = 500)`. The manual lists them in
+/// Settings are its arguments, as in `story(seeds = 500)`, and include those of `tokio::test`. The manual lists them in
 /// `docs/guides/stories.md`.
 ///
 /// Each seed runs in another process, so the function cannot change the memory of the test. With `#[should_panic]` the test
@@ -68,9 +68,9 @@ pub use stormglass_checker as checker;
 pub use stormglass_macros::story;
 #[doc(inline)]
 pub use stormglass_runner::{
-    ActionCounts, Call, Client, History, Operations, ReadResult, Stage, Step, Tested, Verdict, Violation,
-    ViolationKind, Weather, WriteResult, cluster, lies, linearizable, maybe_cancel, use_fair_schedule,
-    weather,
+    ActionCounts, Call, Client, History, Operations, Published, ReadResult, Stage, Step, Tested, Verdict,
+    Violation, ViolationKind, Weather, WriteResult, cluster, lies, linearizable, maybe_cancel,
+    use_fair_schedule, weather,
 };
 use stormglass_runner::{faults, history, outcome, recovery, run, runner, story, sweep, workloads};
 pub use stormglass_sim as sim;

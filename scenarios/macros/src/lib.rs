@@ -1,7 +1,7 @@
 //! The attribute `#[stormglass::story]`. It only passes its tokens on to a declarative macro of the harness, so that it needs no
 //! parser, for whose build users would wait.
 
-use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
+use proc_macro::{Delimiter, Group, Ident, TokenStream, TokenTree};
 
 // The harness has the documentation.
 #[expect(missing_docs, reason = "rustdoc would append it to that of the re-export")]
@@ -31,6 +31,7 @@ pub fn story(settings: TokenStream, function: TokenStream) -> TokenStream {
         Ok(found) => found,
         Err(message) => return error(message),
     };
+    let settings = with_implied_flavor(settings, &function, kind);
     others.extend(function);
     let mut arguments = TokenStream::from(name);
     arguments.extend(code(&format!("{kind} {should_panic}")));
@@ -57,6 +58,41 @@ fn name_and_kind(
         (true, true) => Ok((name.clone(), "AsyncMain")),
         (false, true) => Ok((name.clone(), "Main")),
         (false, false) => Err(FORMS),
+    }
+}
+
+/// Adds the runtime without which the function cannot work, unless its settings choose one. tokio pauses its clock only on one
+/// thread, and `spawn_local` needs a `LocalSet`.
+fn with_implied_flavor(settings: TokenStream, function: &TokenStream, kind: &str) -> TokenStream {
+    let has = |name: &str| settings.clone().into_iter().any(|token| token.to_string() == name);
+    let mut words = Vec::new();
+    flatten(function.clone(), &mut words);
+    let text = words.join(" ");
+    let is_open =
+        kind == "AsyncMain" && !["flavor", "native", "workers", "worker_threads"].into_iter().any(has);
+    let spawns_locally = text.matches(" spawn_local (").count() > text.matches(". spawn_local (").count();
+    let mut implied = code(match is_open {
+        true if spawns_locally && !text.contains(" LocalSet ") => "flavor = \"local\",",
+        true if text.contains(" time : : pause (") => "flavor = \"current_thread\",",
+        _ => "",
+    });
+    // Each setting is a method, and none can be called `crate`.
+    implied.extend(settings.clone().into_iter().enumerate().map(|(index, token)| {
+        let is_key = settings.clone().into_iter().nth(index + 1).is_some_and(|next| next.to_string() == "=");
+        if is_key && token.to_string() == "crate" { Ident::new("name", token.span()).into() } else { token }
+    }));
+    implied
+}
+
+/// Lists the tokens, with `(` before the content of parentheses.
+fn flatten(tokens: TokenStream, words: &mut Vec<String>) {
+    for token in tokens {
+        if let TokenTree::Group(group) = token {
+            words.push(if group.delimiter() == Delimiter::Parenthesis { "(" } else { "" }.to_owned());
+            flatten(group.stream(), words);
+        } else {
+            words.push(token.to_string());
+        }
     }
 }
 

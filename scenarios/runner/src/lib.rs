@@ -36,5 +36,6 @@ pub use story::clients::{Client, Step, use_fair_schedule};
 pub use story::history::{Call, History, linearizable};
 pub use story::kv_history::{ReadResult, WriteResult};
 pub use story::lies;
+pub use story::published::Published;
 pub use story::stage::Stage;
 pub use weather::Weather;

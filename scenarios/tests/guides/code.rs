@@ -189,6 +189,72 @@ fn readme_of_the_simulator() {
     assert_eq!(outcome.unwrap(), 3);
 }
 
+#[cfg(target_os = "linux")]
+mod from_tokio {
+    #![expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
+
+    use std::collections::BTreeMap;
+    use std::time::Duration;
+    use stormglass::{Published, Seeds, Stage, Weather};
+
+    #[stormglass::story(start_paused = true)]
+    async fn a_lease_expires() {
+        let lease = tokio::spawn(tokio::time::sleep(Duration::from_secs(60)));
+        tokio::time::sleep(Duration::from_secs(61)).await;
+        assert!(lease.is_finished());
+    }
+
+    fn transfer() -> std::io::Result<()> {
+        std::fs::write("debit", "10")?;
+        tracing::debug!(target: "stormglass::point", "debited");
+        std::fs::write("credit", "10")
+    }
+
+    #[stormglass::story]
+    async fn a_transfer_is_completed_after_a_crash(stage: Stage) {
+        let world = stage.world();
+        let bank = world.process("bank", transfer);
+        let _held = world.hold_at(bank, "debited").await;
+        world.crash(bank);
+        world.restart(bank);
+        assert!(world.wait(bank).await.is_success());
+    }
+
+    #[stormglass::story]
+    async fn replicas_agree(stage: Stage) {
+        let decision = stage.always("all decisions are equal", |nodes: &BTreeMap<&str, &u64>| {
+            if nodes.values().min() == nodes.values().max() { Ok(()) } else { Err("they differ".into()) }
+        });
+        let nodes = ["n1", "n2", "n3"].map(|name| {
+            let decision = decision.clone();
+            stage.world().process(name, move || replica(decision.clone()))
+        });
+        nodes.iter().for_each(|node| stage.runs_indefinitely(*node));
+        stage.storm(Weather::default(), &nodes, &[]).await;
+    }
+
+    async fn replica(decision: Published<u64>) {
+        decision.set(7);
+        std::future::pending().await
+    }
+
+    async fn stores(world: stormglass::sim::World, text: String) {
+        let node = world.process("store", move || {
+            std::fs::write("text", &text).unwrap();
+            assert_eq!(std::fs::read_to_string("text").unwrap(), text);
+        });
+        world.wait(node).await;
+    }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::prelude::ProptestConfig::with_cases(5))]
+        #[test]
+        fn every_text_is_stored(text in "[a-z]{0,20}") {
+            stormglass::check(Seeds::range(0..5), move |world| stores(world, text.clone()));
+        }
+    }
+}
+
 mod from_turmoil {
     use std::time::Duration;
     use stormglass::Stage;

@@ -40,7 +40,7 @@ fn a_failure_is_reduced_explained_and_kept() {
         .has(1, &[first.after("NOT LINEARIZABLE")]);
     assert!(link.is_symlink() && fs::read_to_string(link).unwrap().contains("power off"));
     let (seed, _) = first.after("fails with seed").split_once(',').unwrap();
-    test(&[&format!("STORMGLASS_SEED={seed}")]).has(FAILED, &[first.after("NOT LINEARIZABLE")]);
+    test(&[&format!("STORMGLASS_SEED={seed}")]).has(FAILED, &["NOT LINEARIZABLE", "not shrunk again"]);
     as_if_edited(&folder.path().join(file));
     test(&["SYNCS_FOLDER=1"]).has(0, &["1 passed"]);
 }

@@ -225,7 +225,8 @@ fn runs_with_crashes_and_failures_are_the_same_in_reused_forks() {
     assert!(BTreeSet::from_iter(&reused.forks).len() < 300, "{:?}", reused.forks);
     let seeds: Vec<u64> = (1..=500).collect();
     let fresh = with_failures("crashing", seeds.chunks(3).flat_map(|three| [&[0], three].concat())).unwrap();
-    assert_eq!(BTreeSet::from_iter(&fresh.forks).len(), fresh.forks.len());
+    // A new failure shifts the count of runs since seed 0, so a few forks are reused after all.
+    assert!(BTreeSet::from_iter(&fresh.forks).len() > fresh.forks.len() * 9 / 10, "{:?}", fresh.forks);
     let digests = fresh.digests.chunks(4).flat_map(|four| &four[1..]);
     assert_eq!(digests.cloned().collect::<Vec<_>>(), reused.digests);
 }

@@ -148,6 +148,32 @@ async fn thread_locals_need_no_threads(stage: Stage) {
     assert!(!has_threads().await);
 }
 
+#[story(seeds = 2)]
+async fn an_aborted_task_is_dropped_with_the_thread_locals_of_its_node(stage: Stage) {
+    thread_local! {
+        static ACTIVE: RefCell<u64> = const { RefCell::new(0) };
+    }
+    struct Active;
+    impl Drop for Active {
+        fn drop(&mut self) {
+            ACTIVE.with_borrow_mut(|count| *count = count.checked_sub(1).expect("it was counted here"));
+        }
+    }
+    let node = stage.world().node("node", || async {
+        let task = sim::task::spawn(async {
+            ACTIVE.with_borrow_mut(|count| *count += 1);
+            let _active = Active;
+            std::future::pending::<()>().await;
+        });
+        sim::time::sleep(SECOND).await;
+        task.abort();
+        sim::time::sleep(SECOND).await;
+        assert_eq!(ACTIVE.with_borrow(|count| *count), 0);
+    });
+    stage.world().wait(node).await;
+    assert!(!has_threads().await);
+}
+
 #[test]
 fn a_verbose_campaign_names_what_needs_threads() {
     for (story, line) in [

@@ -62,6 +62,7 @@ impl WorldState {
             for name in [self.host_name(id), &node.name].into_iter().chain(aliases.map(String::as_str)) {
                 if !name.contains(char::is_whitespace) && !hosts[first..].contains(&(name, node.ip)) {
                     hosts.push((name, node.ip));
+                    hosts.extend(self.ipv6_of(id).map(|ip| (name, ip)));
                 }
             }
         }

@@ -45,6 +45,19 @@ pub enum Action {
     },
 }
 
+/// The target of the log messages that mark a named point. A subscriber prints it before the message, which is the name.
+pub(crate) const POINT: &str = "stormglass::point";
+
+impl Action {
+    /// Returns the name of the point that this line marks: `commit` for `DEBUG stormglass::point: commit id=7`.
+    pub fn point(&self) -> Option<&str> {
+        let Action::Printed(line) = self else { return None };
+        // A subscriber with colours puts escape sequences around the colon.
+        let (between, rest) = line.split_once(POINT)?.1.split_once(' ')?;
+        rest.split_whitespace().next().filter(|_| between.contains(':') && !between.contains("::"))
+    }
+}
+
 /// A kind of change to a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -306,8 +319,9 @@ pub(crate) fn announce_log(node: NodeId, level: LogLevel, line: &[u8]) {
     }
     if with_world(|world| !world.event_waiters.waiting.is_empty()) {
         let line = String::from_utf8_lossy(line).into_owned();
-        let shape = shape_of_line(&line);
-        let holds = announce_and_wake(&Event { node, action: Action::Printed(line), shape }, level);
+        let (shape, action) = (shape_of_line(&line), Action::Printed(line));
+        let shape = action.point().map_or(shape, name_hash);
+        let holds = announce_and_wake(&Event { node, action, shape }, level);
         with_world(|world| world.event_waiters.line_holds.extend(holds));
     }
 }

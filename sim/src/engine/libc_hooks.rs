@@ -13,6 +13,7 @@ pub(crate) fn install() {
     guard::install(Hooks { monotonic_now, wall_now, fill_random, host_name, refused });
     guard::changes::decide_with(real_files::permission);
     guard::output::collect_with(trace::output::collect);
+    guard::trial::copy_with(|variables| super::native_statics::copy_thread_locals(variables));
     guard::progress::report_with(report::with_running_step, report::blocks);
 }
 

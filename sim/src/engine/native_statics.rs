@@ -112,7 +112,6 @@ impl NativeStatics {
 
 /// Gives each start of a native node its own values of these thread-local variables, as if it had its own thread.
 /// Each is given by its address and its first value. Call it before the first step of a world, in a fork.
-#[cfg(has_kernel)]
 pub(crate) fn copy_thread_locals(variables: impl Iterator<Item = (usize, &'static [u8])>) {
     let copied = variables.map(|(address, first)| Copied { address, first, resets: true });
     with_world(|world| world.native_statics.copies.variables.extend(copied));
@@ -194,14 +193,14 @@ impl WorldState {
         if self.native_statics.copies.variables.is_empty() {
             task
         } else {
-            Box::pin(TaskWithCopies { node, task })
+            Box::pin(TaskWithCopies { node, task: Some(task) })
         }
     }
 }
 
 struct TaskWithCopies {
     node: NodeId,
-    task: Pin<Box<dyn Runnable>>,
+    task: Option<Pin<Box<dyn Runnable>>>,
 }
 
 impl Future for TaskWithCopies {
@@ -210,25 +209,46 @@ impl Future for TaskWithCopies {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         // A node is marked as a linked process only after its first task was spawned.
         if !with_world(|world| world.is_native(self.node)) {
-            return self.task.as_mut().poll(cx);
+            return self.task().poll(cx);
         }
         CONTEXT.with(statics::restore);
         let _in_place =
             StaticsInPlace { previous: with_world(|it| it.native_statics.copies.switch_to(self.node)) };
-        self.task.as_mut().poll(cx)
+        self.task().poll(cx)
+    }
+}
+
+/// A task that is aborted, or whose node crashes, runs destructors outside of any poll.
+impl Drop for TaskWithCopies {
+    fn drop(&mut self) {
+        let switch = |context: &super::ThreadContext| {
+            let mut world = context.world.try_borrow_mut().ok()?;
+            // A linked process may be the caller, with its own static variables in place.
+            let is_safe =
+                self.node.index() < world.nodes.len() && !world.nodes.iter().any(|it| it.observed.is_linked);
+            is_safe.then(|| StaticsInPlace { previous: world.native_statics.copies.switch_to(self.node) })
+        };
+        let _in_place = CONTEXT.try_with(switch);
+        self.task = None;
+    }
+}
+
+impl TaskWithCopies {
+    fn task(&mut self) -> Pin<&mut dyn Runnable> {
+        self.task.as_mut().expect("only `drop` takes it").as_mut()
     }
 }
 
 impl Runnable for TaskWithCopies {
     fn take_output(mut self: Pin<&mut Self>, slot: &mut dyn Any) -> Result<(), JoinError> {
-        self.task.as_mut().take_output(slot)
+        self.task().take_output(slot)
     }
 
     fn cancel(mut self: Pin<&mut Self>) -> bool {
-        self.task.as_mut().cancel()
+        self.task().cancel()
     }
 
     fn swaps_statics(&self) -> bool {
-        self.task.swaps_statics()
+        self.task.as_ref().is_some_and(|task| task.swaps_statics())
     }
 }

@@ -52,10 +52,21 @@ pub(crate) struct Stalls {
     pub(crate) has_spinning_thread: bool,
     /// Whether the run needs a fair schedule, in which stalls take only a microsecond.
     pub(crate) have_ended: bool,
+    /// The name of the stream that decides the run's one delay, and the most nanoseconds, until it is decided.
+    pub(crate) delay: Option<(&'static str, u64)>,
+    /// How often threads have been busy.
+    pub(crate) busy_rounds: u64,
 }
 
 impl Stalls {
-    const NONE: Stalls = Stalls { total: 0, last_end: 0, has_spinning_thread: false, have_ended: false };
+    const NONE: Stalls = Stalls {
+        total: 0,
+        last_end: 0,
+        has_spinning_thread: false,
+        have_ended: false,
+        delay: None,
+        busy_rounds: 0,
+    };
 
     /// Allows no more long stalls. Returns whether this ends them, and there were any.
     pub(crate) fn end(&mut self) -> bool {

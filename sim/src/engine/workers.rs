@@ -35,6 +35,8 @@ pub(crate) struct Workers {
     pub(crate) count: Option<usize>,
     /// Whether the seed has drawn that number.
     is_drawn: bool,
+    /// Whether all nodes but one only drive the test, so that it counts as a test of one process.
+    pub(crate) has_one_process: bool,
     pub(crate) used: UsedRuntimes,
     /// Why threads that were to be preempted have no points.
     pub(crate) missing_points: Option<&'static str>,
@@ -44,6 +46,7 @@ impl Workers {
     pub(crate) const NONE: Workers = Workers {
         count: None,
         is_drawn: false,
+        has_one_process: false,
         used: UsedRuntimes { serial: BTreeSet::new(), parallel: BTreeSet::new() },
         missing_points: None,
     };
@@ -72,7 +75,8 @@ impl WorldState {
             let name = Overrides::WORKERS;
             let stream = self.chance.open(name_hash(name), || StreamName::Named(name));
             // The first node stands for the test.
-            let counts = if self.nodes.len() > 2 { COUNTS_AMONG_NODES } else { COUNTS_ALONE };
+            let is_alone = self.nodes.len() <= 2 || self.workers.has_one_process;
+            let counts = if is_alone { COUNTS_ALONE } else { COUNTS_AMONG_NODES };
             let draw = |bits| counts[scale(bits, counts.len() as u64) as usize];
             let count = self.chance.decide(stream, DecisionKind::Below, 1, draw);
             self.workers.count = Some(count.clamp(1, 64) as usize);

@@ -2,7 +2,8 @@
 //!
 //! Node number *n* of a world has the address `10.x.y.z`, whose last three bytes are *n* + 1, unless it was
 //! created with another. Its name resolves to this address. Each node also has the loopback addresses, which
-//! only it reaches: 127.0.0.0/8 and `::1`. `localhost` is 127.0.0.1.
+//! only it reaches: 127.0.0.0/8 and `::1`. `localhost` is 127.0.0.1. [`World::enable_ipv6`](crate::World::enable_ipv6)
+//! gives each node a second address.
 //!
 //! A port without a host, such as `":7000"`, is the safe default of a server that runs both ways. In a world it
 //! stands for every address of the node, and on a real machine for 127.0.0.1 alone.
@@ -12,7 +13,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState, is_simulated};
-use crate::model::network::Host;
+use crate::model::network::{Host, first_address};
 
 /// A peer: an address, or a name and a port (`"server:7000"`), which is resolved at each use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -220,6 +221,11 @@ impl WorldState {
         if ip.is_loopback() || ip.is_unspecified() {
             return Some(from);
         }
+        let first =
+            first_address(ip).filter(|ip| self.net.has_ipv6 && !ip.is_loopback() && !ip.is_unspecified());
+        if let Some(first) = first {
+            return self.node_at(first.into(), from);
+        }
         let node = self.net.addresses.get(&ip).copied();
         if let (None, Some(client)) = (node, self.nodes.get(from.index())) {
             client.observed.unknown_address.set(Some(ip));
@@ -229,12 +235,20 @@ impl WorldState {
 
     /// Returns one of the addresses of a node, with a port.
     pub(crate) fn address_of(&self, node: NodeId, host: Host, port: u16) -> SocketAddr {
-        SocketAddr::new(host.ip(self.nodes[node.index()].ip), port)
+        let group = host.group_v6().map(|index| self.net.groups_v6[index].into());
+        SocketAddr::new(group.unwrap_or_else(|| host.ip(self.nodes[node.index()].ip)), port)
+    }
+
+    /// Returns the second address of a node, if the world has IPv6.
+    pub(crate) fn ipv6_of(&self, node: NodeId) -> Option<IpAddr> {
+        let first = self.nodes[node.index()].ip;
+        (self.net.has_ipv6 && first.is_ipv4()).then(|| Host::PUBLIC_V6.ip(first))
     }
 
     /// Checks that a node may bind to an address: its own, the unspecified address, or loopback.
     pub(crate) fn check_bind(&self, node: NodeId, ip: IpAddr) -> io::Result<()> {
-        if ip.is_unspecified() || ip.is_loopback() || ip == self.nodes[node.index()].ip {
+        let is_own = || ip == self.nodes[node.index()].ip || Some(ip) == self.ipv6_of(node);
+        if ip.is_unspecified() || ip.is_loopback() || is_own() {
             return Ok(());
         }
         let message = format!("{ip} is not an address of node '{}'", self.node_name(node));

@@ -21,7 +21,8 @@
 //!
 //! [`World::process`] says with which static variables a process starts. The standard output has no buffer.
 //!
-//! A call or a flag that is not simulated is refused with a finding that names it.
+//! A feature that is not simulated fails as on a Linux without it, and the run lists it. A call for which no error would be
+//! true, such as `fork`, ends the run with a finding that names it.
 
 #[doc(hidden)]
 pub mod branch;

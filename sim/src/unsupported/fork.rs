@@ -138,6 +138,8 @@ pub(crate) mod trial {
     /// Does nothing.
     pub fn end_trial() {}
 
+    pub(crate) fn copy_with(_: fn(&mut dyn Iterator<Item = (usize, &'static [u8])>)) {}
+
     pub(crate) fn abandon(_: &dyn std::fmt::Display) {}
 
     pub(crate) fn abandon_if(_: impl FnOnce() -> bool, _: &dyn std::fmt::Display) {}

@@ -7,10 +7,12 @@ mod network;
 
 mod disks;
 mod observed;
+mod points;
 
 pub use disks::Damage;
 pub(crate) use nodes::add_node;
 pub use nodes::{Factory, IntoExit};
+pub use points::Held;
 
 use std::future::Future;
 use std::marker::PhantomData;

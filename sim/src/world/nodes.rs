@@ -169,6 +169,14 @@ impl World {
         with_world(|world| world.node_name(node).to_owned())
     }
 
+    /// Gives every node a second address, of IPv6: the node with 10.0.0.2 gets `fd53:746f:726d::a00:2`. Call it before the nodes run.
+    ///
+    /// Linked processes and executables find the address on their interface, and a node's name resolves to both. By default
+    /// nodes have only IPv4 besides `::1`, as containers do.
+    pub fn enable_ipv6(self) {
+        with_world(|world| world.net.has_ipv6 = true);
+    }
+
     /// Returns the address of a node.
     pub fn ip(self, node: NodeId) -> IpAddr {
         with_world(|world| world.nodes[node.index()].ip)

@@ -22,6 +22,21 @@ impl World {
         with_world(|world| world.executables.min_clock_read_ns = time.as_nanos() as u64);
     }
 
+    /// Makes seeds draw their workers as for a test of one process, although there are more nodes.
+    pub fn count_as_one_process(self) {
+        with_world(|world| world.workers.has_one_process = true);
+    }
+
+    /// Allows every panic that the program catches.
+    pub fn supervise_all_panics(self) {
+        with_world(|world| world.caught.supervised.push(""));
+    }
+
+    /// Lets the stream with this name delay one preempted thread, by at most `longest`.
+    pub fn allow_delay(self, stream: &'static str, longest: Duration) {
+        with_world(|world| world.stalls.delay = Some((stream, longest.as_nanos().min(1 << 60) as u64)));
+    }
+
     /// Returns whether this node was created by [`process`](World::process).
     pub fn is_linked(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.is_linked)

@@ -180,14 +180,17 @@ pub(crate) fn in_world<F: Future<Output = ()>>(
     seed: u64,
     test: impl FnOnce(World, Lines) -> F,
 ) -> Vec<String> {
-    let _alone = alone();
-    let said = guard::in_fork(TIMEOUT, || {
+    in_fork(|| {
         let (lines, config) = (Lines::default(), Config { max_time: None, ..Config::default() });
         let outcome = Sim::with(Seed(seed), config).run(|world| test(world, lines.clone()));
         outcome.findings.iter().for_each(|finding| lines.push(format!("finding: {finding}")));
-        lines.0.lock().unwrap_or_else(PoisonError::into_inner).join("\0").into_bytes()
-    });
-    match said {
+        lines.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    })
+}
+
+pub(crate) fn in_fork(lines: impl FnOnce() -> Vec<String>) -> Vec<String> {
+    let _alone = alone();
+    match guard::in_fork(TIMEOUT, || lines().join("\0").into_bytes()) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).split('\0').map(str::to_owned).collect(),
         Err(error) => vec![format!("the simulator has failed: {error}")],
     }

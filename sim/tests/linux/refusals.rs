@@ -1,13 +1,14 @@
-//! What is not simulated ends the run with a finding that names it and the node. These run only in a world.
+//! What is not simulated fails and is listed, or else ends the run with a finding that names it. These run only in a world.
 
 use std::ptr::null_mut;
 
 use libc::*;
+use stormglass_sim::{Seed, Sim};
 
-use crate::calls::{Fd, Plain};
+use crate::calls::{Answer, Fd, Plain};
 use crate::entrance;
 use crate::probe::{Probe, Transcript};
-use crate::sockets::socket::{Address, Socket};
+use crate::sockets::socket::Socket;
 
 #[track_caller]
 fn is_refused(name: &str, body: fn(&Transcript)) {
@@ -17,23 +18,39 @@ fn is_refused(name: &str, body: fn(&Transcript)) {
     assert!(said.iter().any(names_it), "{name} is not refused: {said:#?}");
 }
 
+#[track_caller]
+fn is_absent(name: &str, body: fn() -> Answer) {
+    let listed = entrance::in_fork(|| {
+        let mut sim = Sim::new(Seed(1));
+        let outcome = sim.run(|world| async move {
+            let node =
+                world.process("node", move || body().map(|_| panic!("it works")).or(Ok::<(), String>(())));
+            world.wait(node).await;
+        });
+        let features = sim.executables().absent.into_iter().map(|it| format!("{}: {}", it.node, it.feature));
+        outcome.findings.iter().map(|finding| format!("finding: {finding}")).chain(features).collect()
+    });
+    assert!(
+        matches!(&listed[..], [one] if one.starts_with("node: ") && one.contains(name)),
+        "{name}: {listed:#?}"
+    );
+}
+
 #[test]
 fn calls() {
-    is_refused("io_uring_setup", |_| _ = call!(syscall(SYS_io_uring_setup, 0, 0_usize)));
-    is_refused("msgget", |_| _ = call!(msgget(-1, 0)));
+    is_absent("io_uring_setup", || call!(syscall(SYS_io_uring_setup, 0, 0_usize)));
+    is_absent("msgget", || call!(msgget(-1, 0)));
     is_refused("std::process::Command", |_| _ = std::process::Command::new("true").status());
 }
 
 #[test]
 fn flags_and_commands() {
-    is_refused("O_ASYNC", |_| {
-        _ = Fd::own(call!(socket(AF_INET, SOCK_DGRAM, 0)).unwrap()).control(F_SETFL, O_ASYNC)
-    });
-    is_refused("fcntl", |_| _ = Fd::file("file", "").control(F_SETLEASE, F_WRLCK));
+    is_absent("O_ASYNC", || Socket::udp().control(F_SETFL, O_ASYNC));
+    is_absent("fcntl", || Fd::file("file", "").control(F_SETLEASE, F_WRLCK));
     is_refused("setitimer", |_| {
         _ = call!(syscall(SYS_setitimer, ITIMER_PROF, &itimerval::zeroed(), null_mut::<u8>()))
     });
-    is_refused("MSG_OOB", |_| _ = Socket::tcp_pair()[0].send("x", MSG_OOB));
+    is_absent("MSG_OOB", || Socket::tcp_pair()[0].send("x", MSG_OOB));
 }
 
 #[test]
@@ -46,13 +63,7 @@ fn hints_for_the_drive_are_missing_but_not_refused() {
 
 #[test]
 fn options_of_sockets() {
-    fn broadcast(ip: &str) {
-        _ = Socket::udp().with(SOL_SOCKET, SO_BROADCAST, 1).send_to("x", &Address::inet(ip, 9));
-    }
-    is_refused("no broadcast", |_| broadcast("255.255.255.255"));
-    is_refused("no broadcast", |_| broadcast("10.255.255.255"));
-    is_refused("SO_TIMESTAMP", |_| _ = Socket::udp().set(SOL_SOCKET, SO_TIMESTAMP, 1));
-    is_refused("no multicast", |_| _ = Socket::udp().set(IPPROTO_IP, IP_ADD_MEMBERSHIP, [0_u8; 8]));
-    is_refused("MSG_FASTOPEN", |_| _ = Socket::tcp().send("x", MSG_FASTOPEN));
-    is_refused("TCP_MAXSEG", |_| _ = Socket::tcp().set(IPPROTO_TCP, TCP_MAXSEG, 500));
+    is_absent("SO_TIMESTAMP", || Socket::udp().set(SOL_SOCKET, SO_TIMESTAMP, 1));
+    is_absent("MSG_FASTOPEN", || Socket::tcp().send("x", MSG_FASTOPEN));
+    is_absent("TCP_MAXSEG", || Socket::tcp().set(IPPROTO_TCP, TCP_MAXSEG, 500));
 }

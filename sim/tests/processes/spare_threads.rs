@@ -46,7 +46,8 @@ fn ended_thread(start: Start) -> libc::pthread_t {
             libc::pthread_create(&raw mut thread, &raw const attributes, start, without_provenance_mut(7)),
             0
         );
-        std::thread::sleep(Duration::from_millis(1));
+        // This outlasts the stalls of a preempted thread.
+        std::thread::sleep(Duration::from_millis(100));
         thread
     }
 }

@@ -29,6 +29,7 @@ pub(crate) struct FailureJob<'a> {
 
 /// The smallest run of a failure. Each step may have failed on its own.
 pub(crate) struct HandledFailure {
+    pub(crate) recipe: Recipe,
     pub(crate) outcome: RunResult,
     /// What the failure needs, and how far that is minimal, if it was to be shrunk.
     pub(crate) shrunk: Option<CommandResult<(RunSize, Minimality)>>,
@@ -77,6 +78,6 @@ impl FailureJob<'_> {
         let mut advice = if is_proved { crate::report::needed_fault_lines(&outcome) } else { Vec::new() };
         advice.extend(shrunk.iter().flatten().filter_map(|shrunk| shrunk.stall_line()));
         let shrunk = shrunk.map(|shrunk| shrunk.map(|it| (it.after, it.minimal)));
-        Ok(HandledFailure { outcome, shrunk, advice, finding, excerpt, page })
+        Ok(HandledFailure { recipe, outcome, shrunk, advice, finding, excerpt, page })
     }
 }

@@ -25,7 +25,7 @@ pub fn run_with_trace(request: RunRequest, limits: Limits, copy: Option<&Path>) 
     trace_for_report(request, limits, copy, run_one)
 }
 
-pub(super) fn repeat_with_trace(request: impl Into<RunRequest>, limits: Limits) -> OutcomeAndTrace {
+pub(crate) fn repeat_with_trace(request: impl Into<RunRequest>, limits: Limits) -> OutcomeAndTrace {
     trace_for_report(request.into(), limits, None, repeat)
 }
 

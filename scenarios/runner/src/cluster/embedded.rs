@@ -74,6 +74,9 @@ impl Cluster {
             let (open, library, host) = (open.clone(), shared.clone(), format!("{group}{number}"));
             async move { library.serve(&host, number, open(number)).await }
         });
+        if count == 1 && cluster.groups.len() == 1 {
+            cluster.stage.world().count_as_one_process();
+        }
         // Move the new group to the front, since clients talk to the first.
         cluster.groups.rotate_right(1);
         let access =

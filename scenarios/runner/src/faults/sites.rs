@@ -1,4 +1,4 @@
-//! Names *fault sites*, the kinds of disk changes that a program makes, and applies the faults that are aimed at one.
+//! Names *fault sites*, which are a program's kinds of disk changes and its named points, and applies the faults that are aimed at one.
 
 use std::path::Path;
 use std::time::Duration;
@@ -82,6 +82,10 @@ impl SiteFault {
 
 pub(crate) use super::active::repair_disk;
 
+pub(super) fn is_site(action: &Action) -> bool {
+    matches!(action, Action::Changes { .. }) || action.point().is_some()
+}
+
 /// Returns the kind of error with which an operation fails.
 pub(super) fn error_at(operation: DiskOperation) -> Kind {
     if operation == DiskOperation::Sync { Kind::SyncErrors } else { Kind::WriteErrors }
@@ -124,8 +128,11 @@ impl FaultLog {
         }
     }
 
-    /// Notes the site of a server's disk change. The change before it tells the first write to a file from later ones.
+    /// Notes the site of a server's event. The disk change before it tells the first write to a file from later ones.
     pub(super) fn reach_site_of(&mut self, event: &Event) {
+        if let Some(point) = event.action.point() {
+            return self.reach_site(event.shape, || printable(&format!("point {point}")));
+        }
         let Action::Changes { operation, path, previous } = &event.action else { return };
         if self.swept.contains(&event.node) {
             return;

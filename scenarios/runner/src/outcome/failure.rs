@@ -2,6 +2,7 @@
 
 use super::signature::id_of;
 use super::{Clue, FailureDetails, FailureSignature, Verdict, Violation, code_site};
+use crate::support::printable;
 
 /// The length in bytes to which earlier versions cut the last line of a stored failure.
 const FORMER_LINE_LENGTH: usize = 300;
@@ -76,6 +77,13 @@ impl Failure {
     /// Returns the short name by which users refer to this failure.
     pub fn id(&self) -> String {
         id_of(&self.key())
+    }
+
+    /// Returns the failure of an invariant that `always` has stated. Its claim alone identifies it.
+    pub(crate) fn of_invariant(claim: &str, witness: &str) -> Failure {
+        let (claim, text) = (printable(claim), printable(&format!("{claim}: {witness}")));
+        Failure::new(Verdict::Safety, Violation::new("claim", &claim, text))
+            .identified_as(FailureSignature::Assertion { message: claim })
     }
 
     /// Returns the failure with another signature.

@@ -176,6 +176,9 @@ remarks! {
     /// A server that polls without a pause.
     Throttled { node } = "the simulator slowed {node} because it was busy, which can cause timeouts (see \
         docs/reference/executables.md)";
+    /// A test that watches memory which it shares with a linked process.
+    WatchMissesStatics = "`watch` sees the test's copy of static variables, not those of processes. `Stage::always` checks \
+        the values that they publish";
     /// A test whose binary has no symbols.
     NoPreemptionPoints { why } = "races between tasks and threads were not tested, because preemption points cannot be placed: \
         {why}. `stormglass cargo test` compiles points into the program";

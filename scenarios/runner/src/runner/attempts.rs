@@ -302,7 +302,12 @@ pub fn under_debugger(
     request: &RunRequest,
     on_threads: bool,
 ) -> Result<RunResult, String> {
-    let mode = if on_threads { Mode::Threads } else { Mode::Fork };
+    let mode = match (on_threads, story.has_trials()) {
+        (true, _) => Mode::Threads,
+        // Only a trial gives nodes their own thread-local variables.
+        (false, true) => Mode::Trial,
+        (false, false) => Mode::Fork,
+    };
     let ran = guard::in_place_of_fork(|| run::attempt(story, &request.with_any_controls(), mode));
     ran.map(|attempt| attempt.result).map_err(|error| error.to_string())
 }

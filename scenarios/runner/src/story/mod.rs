@@ -8,6 +8,7 @@ pub mod history;
 pub(crate) mod kv_history;
 pub mod lies;
 pub mod processes;
+pub(crate) mod published;
 pub mod rules;
 pub mod servers;
 pub mod stage;

@@ -1,6 +1,7 @@
 //! [`Stage`], the handle that a story's function gets, with its decisions and checks. `clients.rs` and `faults.rs` have
 //! its other methods, and `context/mod.rs` the state behind it.
 
+use std::cell::Cell;
 use std::fmt::Debug;
 use std::future::pending;
 use std::rc::Rc;
@@ -10,7 +11,7 @@ use stormglass_sim::{Seed, World};
 
 use super::context::RunContext;
 use super::history::History;
-use crate::outcome::{Failure, Verdict, Violation};
+use crate::outcome::{Failure, Remark, Verdict, Violation};
 use crate::support::RandomStream;
 use crate::weather::conditions::Condition;
 
@@ -52,6 +53,7 @@ use crate::weather::conditions::Condition;
 /// | inject random faults for a while | [`storm`](Stage::storm) |
 /// | let each seed choose a value, such as a timeout | [`setting`](Stage::setting) |
 /// | check the clients' operations against a model | [`history`](Stage::history) |
+/// | check an invariant over the state of several nodes | [`always`](Stage::always) |
 /// | require that the system recovers | [`clients_finish`](Stage::clients_finish), [`converges`](Stage::converges) |
 /// | declare that a node never ends, or may exit | [`runs_indefinitely`](Stage::runs_indefinitely), [`allow_exits`](Stage::allow_exits) |
 ///
@@ -159,9 +161,20 @@ impl Stage {
 
     /// Checks an invariant after every step of every task. Its first violation ends the run.
     ///
-    /// `check` cannot wait. A node may hold a lock between its steps, so use `try_lock`, and pass if that fails.
+    /// This is for native nodes, which share the test's memory. `check` cannot wait, and does not see the static variables
+    /// of linked processes. For those, use [`always`](Stage::always).
     #[track_caller]
     pub fn watch(&self, check: impl Fn() -> Result<(), Violation> + 'static) {
+        let (world, evidence, known) = (self.world, self.context.evidence.clone(), Cell::new(0));
+        let check = move || {
+            for node in world.all_nodes().skip(known.get()) {
+                known.update(|count| count + 1);
+                if world.is_linked(node) {
+                    evidence.note(Remark::WatchMissesStatics);
+                }
+            }
+            check()
+        };
         self.world.watch("story", self.context.evidence.recording_invariant(check));
     }
 

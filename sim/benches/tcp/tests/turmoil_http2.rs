@@ -27,11 +27,12 @@ fn passes() {
         while sim.elapsed() < Duration::from_secs(3) {
             sim.step().unwrap();
         }
-        sim.partition("n1", "n3");
+        // turmoil never resends what a partition has dropped, which would end the connection permanently.
+        sim.hold("n1", "n3");
         while sim.elapsed() < Duration::from_secs(5) {
             sim.step().unwrap();
         }
-        sim.repair("n1", "n3");
+        sim.release("n1", "n3");
         sim.run().unwrap();
     }
 }

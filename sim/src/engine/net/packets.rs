@@ -1,18 +1,21 @@
-//! Datagrams that need the table of bindings: those with loopback addresses or options, and "port unreachable".
+//! Datagrams that need the table of bindings: those with loopback addresses or options, those to a group, and "port unreachable".
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::task::Waker;
 
 use super::transmit::Loss;
 use crate::NodeId;
 use crate::engine::WorldState;
-use crate::model::network::{Content, Packet, Protocol, ReceiveBuffer, Refusal, Role};
+use crate::model::network::{Content, Membership, Packet, Port, Protocol, ReceiveBuffer, Refusal, Role};
 
 /// The receive queue's capacity in datagrams; further ones are dropped. Linux holds about 256 small ones by
 /// default. This is larger because sending takes no virtual time, so a burst arrives at one instant.
 pub(crate) const INBOX: usize = 4096;
 /// The most bytes of a datagram that an ICMP message quotes.
 const QUOTED: usize = 520;
+/// The multicast groups of which every host is a member.
+const ALL_HOSTS: [IpAddr; 2] =
+    [IpAddr::V4(Ipv4Addr::new(224, 0, 0, 1)), IpAddr::V6(Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1))];
 
 impl WorldState {
     pub(crate) fn send_packet(&mut self, from: NodeId, to: NodeId, packet: Packet, bytes: &[u8]) {
@@ -59,6 +62,9 @@ impl WorldState {
         to: NodeId,
         packet: Packet,
     ) -> Option<Waker> {
+        if packet.route.to.is_group() {
+            return self.group_packet_arrives(index, from, to, packet);
+        }
         let source = self.address_of(from, packet.route.from, packet.source);
         let target = self.address_of(to, packet.route.to, packet.target);
         let Some(slot) = self.receiving_port(to, target, source, self.flow(from, packet.source)) else {
@@ -74,6 +80,75 @@ impl WorldState {
             self.drop_message(index, Loss::NoListener);
             return None;
         };
+        self.enqueue_packet(index, slot)
+    }
+
+    /// Returns the slots of all ports of `to` that receive a datagram to a group.
+    fn members(&mut self, from: NodeId, to: NodeId, packet: Packet) -> Vec<u32> {
+        let source = self.address_of(from, packet.route.from, packet.source);
+        let group = self.address_of(to, packet.route.to, 0).ip();
+        let bound = self.net.bindings.of(Protocol::Datagram.port(to, packet.target));
+        let slots = bound.filter(|it| it.scope.covers(group)).filter_map(|it| match it.role {
+            Role::Datagrams(slot) => {
+                self.net.ports.peer(slot).is_none_or(|peer| peer == source).then_some(slot)
+            }
+            _ => None,
+        });
+        let mut slots = Vec::from_iter(slots);
+        if group.is_multicast() && !slots.is_empty() {
+            let wanted = Membership { group, is_on_loopback: source.ip().is_loopback() };
+            let has_joined =
+                |port: &Port| port.buffer.as_ref().is_some_and(|it| it.memberships.contains(&wanted));
+            let takes_all = |port: &Port| {
+                port.buffer.as_ref().is_none_or(|it| it.takes_all_groups[usize::from(group.is_ipv6())])
+            };
+            let ports = &mut self.net.ports;
+            let is_member = ALL_HOSTS.contains(&group)
+                || ports
+                    .of_node(to)
+                    .into_iter()
+                    .any(|key| ports.get(key).is_some_and(|port| has_joined(port)));
+            slots.retain(|slot| {
+                let port = self.net.ports.at(*slot);
+                has_joined(port) || is_member && takes_all(port)
+            });
+        }
+        slots
+    }
+
+    /// Sends the copy of a datagram to a group that is for one node, if that has a socket for it.
+    pub(crate) fn send_to_member(&mut self, from: NodeId, to: NodeId, packet: Packet, bytes: &[u8]) {
+        if !self.members(from, to, packet).is_empty() {
+            self.send_packet(from, to, packet, bytes);
+        }
+    }
+
+    /// Gives each socket of a group a copy. No error is sent back.
+    #[cold]
+    fn group_packet_arrives(
+        &mut self,
+        index: u32,
+        from: NodeId,
+        to: NodeId,
+        packet: Packet,
+    ) -> Option<Waker> {
+        let mut slots = self.members(from, to, packet);
+        let Some(last) = slots.pop() else {
+            self.drop_message(index, Loss::NoListener);
+            return None;
+        };
+        for slot in slots {
+            let original = self.net.messages.get(index);
+            let (header, bytes) = (original.header, original.payload.to_vec());
+            let (copy, payload) = self.net.messages.add(header);
+            payload.extend_from_slice(&bytes);
+            let waker = self.enqueue_packet(copy, slot);
+            self.wakers.extend(waker);
+        }
+        self.enqueue_packet(index, last)
+    }
+
+    fn enqueue_packet(&mut self, index: u32, slot: u32) -> Option<Waker> {
         let cost = ReceiveBuffer::cost(self.net.messages.get(index).payload.len());
         let port = self.net.ports.at(slot);
         match &mut port.buffer {

@@ -1,7 +1,7 @@
 //! The ports of a node: binding, ephemeral ports and closing.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState, fenced_error};
@@ -45,7 +45,11 @@ impl WorldState {
         wanted: u16,
         new: &Binding,
     ) -> io::Result<u16> {
-        self.check_bind(node, new.scope.ip)?;
+        let ip = new.scope.ip;
+        let is_group = ip.is_multicast() || matches!(ip, IpAddr::V4(ip) if ip.octets()[1..] == [255; 3]);
+        if !is_group || protocol != Protocol::Datagram {
+            self.check_bind(node, ip)?;
+        }
         if wanted != 0 {
             if self.net.bindings.of(protocol.port(node, wanted)).any(|held| held.excludes(new)) {
                 let message = format!("port {wanted} of node '{}' is taken", self.node_name(node));

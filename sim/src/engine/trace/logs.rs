@@ -19,14 +19,18 @@ use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 
 use super::debug_lines::{self, Site};
 use super::is_written;
-use crate::engine::events::{self, LogLevel};
+use crate::engine::events::{self, LogLevel, POINT, Released};
 use crate::engine::{CONTEXT, is_simulated};
 use crate::{NodeId, guard};
+
+/// Blocks the running thread until those who waited for its line have released it.
+type AwaitHolds = fn(Vec<Released>);
 
 thread_local! {
     /// Keeps a [`Capture`] the subscriber of this thread.
     static INSTALLED: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
-    static IS_IN_PROCESS: Cell<bool> = const { Cell::new(false) };
+    /// Only the threads of processes have this.
+    static AWAIT_HOLDS: Cell<Option<AwaitHolds>> = const { Cell::new(None) };
     /// Whether [`debug_lines`] decides which messages of the level `DEBUG` this thread formats.
     static SAMPLES_DEBUG: Cell<bool> = const { Cell::new(false) };
     /// Whether this thread is creating a [`Capture`].
@@ -66,8 +70,8 @@ pub(crate) struct OfProcess {
 
 impl OfProcess {
     /// Captures the logs of the running thread, which has just begun. `has_points` says whether it has preemption points.
-    pub(crate) fn begin_thread(&self, has_points: bool) {
-        IS_IN_PROCESS.set(true);
+    pub(crate) fn begin_thread(&self, has_points: bool, await_holds: AwaitHolds) {
+        AWAIT_HOLDS.set(Some(await_holds));
         SAMPLES_DEBUG.set(!has_points);
         if !has_no_subscriber() {
             return;
@@ -122,7 +126,7 @@ fn install(dispatch: &Dispatch) {
 
 /// Returns whether a message of this thread can trigger a fault or violate an invariant.
 fn is_heard(level: LogLevel) -> bool {
-    IS_IN_PROCESS.get() || level != LogLevel::Trace && events::are_awaited_of_native_nodes()
+    AWAIT_HOLDS.get().is_some() || level != LogLevel::Trace && events::are_awaited_of_native_nodes()
 }
 
 fn is_wanted(level: LogLevel) -> bool {
@@ -146,10 +150,12 @@ fn end_statement(level: LogLevel, site: Site, file: Option<&str>) {
 }
 
 fn write(level: LogLevel, level_name: &str, target: &str, message: &str) {
-    guard::unguarded(|| {
+    let holds = guard::unguarded(|| {
+        let point = (target == POINT).then(|| format!("{POINT}: {message}"));
+        let message = point.as_deref().unwrap_or(message);
         CONTEXT.if_used(|context| {
             // The simulator may log while it borrows the state of the world; such events are dropped.
-            let Ok(mut world) = context.world.try_borrow_mut() else { return };
+            let mut world = context.world.try_borrow_mut().ok()?;
             world.annotate("log", context.node.get(), |line| {
                 line.text("level", level_name).text("target", target).text("message", message);
             });
@@ -158,11 +164,16 @@ fn write(level: LogLevel, level_name: &str, target: &str, message: &str) {
             }
             drop(world);
             // Any other message is formatted only for a trace, which must not change the run.
-            if is_heard(level) && context.node.get() != NodeId::WORLD && events::are_awaited() {
-                events::announce_log(context.node.get(), level, message.as_bytes());
-            }
+            (is_heard(level) && context.node.get() != NodeId::WORLD && events::are_awaited()).then(|| {
+                events::holds_of_output(|| {
+                    events::announce_log(context.node.get(), level, message.as_bytes())
+                })
+            })
         })
     });
+    if let Some((holds, await_holds)) = holds.flatten().filter(|it| !it.is_empty()).zip(AWAIT_HOLDS.get()) {
+        await_holds(holds);
+    }
 }
 
 /// A subscriber that ignores spans.
@@ -218,7 +229,7 @@ impl Subscriber for Capture {
 fn level_of(metadata: &Metadata<'_>) -> LogLevel {
     match *metadata.level() {
         Level::TRACE => LogLevel::Trace,
-        Level::DEBUG => LogLevel::Debug,
+        Level::DEBUG if metadata.target() != POINT => LogLevel::Debug,
         _ => LogLevel::Info,
     }
 }
@@ -251,7 +262,8 @@ impl log::Log for Logger {
     }
 
     fn log(&self, record: &log::Record<'_>) {
-        let level = if record.level() <= log::Level::Info { LogLevel::Info } else { LogLevel::Debug };
+        let is_info = record.level() <= log::Level::Info || record.target() == POINT;
+        let level = if is_info { LogLevel::Info } else { LogLevel::Debug };
         let address = record.file_static().map_or(0, |file| file.as_ptr().addr());
         let site = Site { address, line: record.line().unwrap_or(0) };
         if begin_statement(level, site) {

@@ -22,8 +22,8 @@ impl WorldState {
         }
         let Message { header, payload } = self.net.messages.get(index);
         let ends = |route: Route, source, target| Ends {
-            from: SocketAddr::new(route.from.ip(self.nodes[header.from.index()].ip), source),
-            to: SocketAddr::new(route.to.ip(self.nodes[header.to.index()].ip), target),
+            from: self.address_of(header.from, route.from, source),
+            to: self.address_of(header.to, route.to, target),
         };
         let packets = match (header.content, tcp::Header::decode(payload)) {
             (Content::Datagram { source, target }, _) => {

@@ -2,17 +2,17 @@
 //!
 //! A trial is abandoned when its code does something that would work differently
 //! [on threads](crate::process::on_threads). Its fork then ends at once, so the call has no effect on the host.
-//! Thread-local variables are no such reason: each node gets copies of them.
+//! Thread-local variables of Rust code are no such reason: each node gets copies of them.
 
 use std::cell::Cell;
 use std::ffi::{CStr, c_char, c_int, c_long};
 use std::fmt::Display;
+use std::sync::OnceLock;
 
 use syscalls::Sysno;
 
 use super::executable::{self, Variable};
 use super::progress;
-use crate::engine::native_statics;
 use crate::guard::unguarded;
 use crate::linux::syscall::{Call, OVERCOMMIT};
 
@@ -33,6 +33,15 @@ const SHAREABLE: [&str; 12] = [
     "tracing_core",
 ];
 
+/// Gives each node of the running world its own copies of variables, which it gets as their addresses and first values.
+pub(crate) type CopyForNodes = fn(&mut dyn Iterator<Item = (usize, &'static [u8])>);
+
+static COPY_FOR_NODES: OnceLock<CopyForNodes> = OnceLock::new();
+
+pub(crate) fn copy_with(copy: CopyForNodes) {
+    COPY_FOR_NODES.get_or_init(|| copy);
+}
+
 thread_local! {
     static IS_TRIAL: Cell<bool> = const { Cell::new(false) };
     static HAS_HAD_TRIAL: Cell<bool> = const { Cell::new(false) };
@@ -48,20 +57,33 @@ pub fn as_trial<R>(run: impl FnOnce(Box<dyn Fn()>) -> R) -> R {
     if executable::thread_locals().is_empty() || executable::thread_local_block() == 0 {
         abandon(&"a program without symbols");
     }
-    native_statics::copy_thread_locals(private_thread_locals());
+    let copy = COPY_FOR_NODES.get().expect("the caller has created a world");
+    copy(&mut private_thread_locals());
     // Code that looks for a runtime must find one. This one never runs, and panics when it is asked for a timer or a socket.
     let runtime =
         tokio::runtime::Builder::new_current_thread().build().expect("it has no driver that could fail");
     let (_entered, metrics) = (runtime.enter(), runtime.metrics());
-    let check = move || abandon_if(|| metrics.num_alive_tasks() > 0, &"a task of tokio");
+    // Those of C code cannot be copied, because an allocator may keep its state there.
+    let block = executable::thread_local_block();
+    // SAFETY: a variable of this thread with this size. No other code runs while the slice is used.
+    let value = move |it: &Variable| unsafe {
+        std::slice::from_raw_parts((block + it.memory.start) as *const u8, it.memory.len())
+    };
+    let of_c = executable::thread_locals().iter().filter(|it| !it.is_rust);
+    let of_c: Vec<_> = of_c.map(|it| (it, value(it).to_vec())).collect();
+    let check = move || {
+        abandon_if(|| metrics.num_alive_tasks() > 0, &"a task of tokio");
+        if let Some((changed, _)) = of_c.iter().find(|(it, before)| value(it) != before) {
+            abandon(&format_args!("the thread-local variable `{}`", changed.name));
+        }
+    };
     let outcome = run(Box::new(check.clone()));
     check();
     IS_TRIAL.set(false);
     outcome
 }
 
-/// Returns the addresses and the first values of this thread's variables of which each node needs a copy. Those of C
-/// code are shared, like its static variables.
+/// Returns the addresses and the first values of this thread's variables of which each node needs a copy.
 fn private_thread_locals() -> impl Iterator<Item = (usize, &'static [u8])> {
     let block = executable::thread_local_block();
     let is_private = |it: &&Variable| it.is_rust && !SHAREABLE.contains(&&*it.crate_name);

@@ -25,8 +25,8 @@ pub(crate) fn errno<T>(number: c_int) -> Result<T> {
     Err(Failure::Errno(number))
 }
 
-/// Fails as a Linux without a feature does, such as "fcntl with F_SETLEASE". An executable gets the error, and the run lists
-/// the feature. For a strict executable and for a linked process the run ends.
+/// Fails as a Linux without a feature does, such as "fcntl with F_SETLEASE". The program gets the error, and the run lists
+/// the feature. For a strict executable the run ends.
 pub(crate) fn absent<T>(feature: impl Into<Box<str>>, errno: c_int) -> Result<T> {
     Err(Failure::Absent { feature: feature.into(), errno })
 }

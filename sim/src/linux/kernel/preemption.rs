@@ -43,6 +43,13 @@ const STALL_SHARE: u64 = 5;
 /// The nanoseconds of a stall beyond that allowance, or under a fair schedule. The others still run until they wait.
 const SHORTEST_STALL: u64 = Overrides::SHORTEST_STALL;
 
+/// One in this many runs that allow a *delay* has one. That is a stall which outlasts short timeouts, as on an overloaded machine.
+const DELAYED_ONE_IN: u64 = 4;
+/// A delay ends early if other threads are busy this often within a slice of it. They probably spin on a lock of the delayed
+/// thread, and seconds of that would take long to run.
+const DELAY_SLICE: Duration = Duration::from_millis(16);
+const SPINNING_ROUNDS: u64 = 200;
+
 /// The number of a thread's decisions after which its distances begin to grow, so that long runs stay cheap.
 const DENSE_DECISIONS: u64 = 32;
 
@@ -54,6 +61,8 @@ struct Policy {
     stalls: u64,
     /// One in this many switches is a long stall. Frequent ones use up the allowance at the first points after each wait.
     long_one_in: u64,
+    /// Each decision is the moment of the delay with a chance of one in this many.
+    delay_one_in: u64,
 }
 
 impl Policy {
@@ -63,6 +72,7 @@ impl Policy {
             distance_bits: 2 + dice.below(6) as u32,
             stalls: 1 + dice.below(4),
             long_one_in: dice.power(1, 5),
+            delay_one_in: dice.power(1, 9),
         }
     }
 
@@ -116,6 +126,19 @@ impl Switch {
     pub(crate) async fn happen(self) {
         match self {
             Switch::Yield => task::yield_now().await,
+            Switch::Stall(mut left) if left > DELAY_SLICE => {
+                let stalls = || with_world(|world| (world.stalls.busy_rounds, world.stalls.have_ended));
+                while !left.is_zero() {
+                    let (before, slice) = (stalls().0, left.min(DELAY_SLICE));
+                    pass(slice).await;
+                    let (rounds, have_ended) = stalls();
+                    left = if rounds - before < SPINNING_ROUNDS && !have_ended {
+                        left - slice
+                    } else {
+                        Duration::ZERO
+                    };
+                }
+            }
             Switch::Stall(duration) | Switch::Busy(duration) => pass(duration).await,
         }
     }
@@ -200,7 +223,8 @@ impl Pace {
             let policy = Policy::of(world);
             if !is_first {
                 self.decisions.update(|count| count + 1);
-                switch = decide(world, node, stream, &policy);
+                let delay = decide_delay(world, stream, &policy);
+                switch = delay.or(decide(world, node, stream, &policy));
             }
             let distance = policy.distance(world.chance.ahead(stream), self.decisions.get());
             self.distance.set(if world.schedule == Schedule::Fifo { u64::MAX } else { distance });
@@ -211,6 +235,7 @@ impl Pace {
 
     fn busy(&self, world: &mut WorldState, node: NodeId) -> Switch {
         self.busy_rounds.update(|rounds| rounds.saturating_add(1));
+        world.stalls.busy_rounds += 1;
         let excess = self.busy_rounds.get().saturating_sub(STEADY_ROUNDS);
         self.spinning_rounds
             .update(|rounds| rounds.saturating_add(self.is_spinning.take().into()).min(excess));
@@ -254,6 +279,24 @@ fn decide(world: &mut WorldState, node: NodeId, stream: StreamId, policy: &Polic
             Some(Switch::Stall(Duration::from_nanos(nanos)))
         }
     }
+}
+
+/// Decides the run's delay, if the next decision of `switches` is its moment. Half of the delays are almost the longest.
+fn decide_delay(world: &mut WorldState, switches: StreamId, policy: &Policy) -> Option<Switch> {
+    let (name, longest) = world.stalls.delay.filter(|_| !world.stalls.have_ended)?;
+    if Dice::new(world.chance.ahead(switches).rotate_left(32)).below(policy.delay_one_in) != 0 {
+        return None;
+    }
+    world.stalls.delay = None;
+    let draw = |bits| {
+        let mut dice = Dice::new(bits);
+        let most = longest >> (dice.below(2) * dice.below(8));
+        if dice.below(DELAYED_ONE_IN) == 0 { most - dice.below(most / 2 + 1) } else { 0 }
+    };
+    let stream = world.chance.open(name_hash(name), || StreamName::Named(name));
+    let nanos = world.chance.decide(stream, DecisionKind::Below, 0, draw).min(longest);
+    world.stalls.total += nanos;
+    (nanos > 0).then(|| Switch::Stall(Duration::from_nanos(nanos)))
 }
 
 /// Returns whether another task is ready, or may be within the shortest stall.

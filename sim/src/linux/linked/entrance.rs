@@ -75,6 +75,10 @@ pub(super) unsafe fn as_caller(own: &Thread, call: impl Fn(&Caller<'_>) -> Resul
         match result {
             Err(Failure::Restart) if may_restart => {}
             Err(Failure::Restart) => return kernel::errno(libc::EINTR),
+            Err(Failure::Absent { ref feature, .. }) => {
+                caller.process.note_absent(feature);
+                return result;
+            }
             result => return result,
         }
     }
@@ -216,6 +220,14 @@ fn make(caller: &Caller<'_>, call: &Call) -> Result {
     result
 }
 
+/// Blocks a linked process that has logged a message, as [`make`] does after a line.
+pub(super) fn await_holds(holds: Vec<events::Released>) {
+    let own = process::process().and_then(|_| thread::try_current());
+    if own.is_some_and(|own| is_linked(own.running.process.node)) {
+        answer(|| holds.into_iter().for_each(|released| _ = wait(released)));
+    }
+}
+
 fn is_linked(node: NodeId) -> bool {
     CONTEXT.with(|context| {
         context.world.try_borrow().is_ok_and(|world| world.nodes[node.index()].observed.is_linked)
@@ -235,12 +247,8 @@ fn as_number(result: Result) -> Option<c_long> {
 fn failure_as_number(failure: Failure) -> Option<c_long> {
     let error = match failure {
         Failure::Native => return None,
-        Failure::Errno(error) => error,
+        Failure::Errno(error) | Failure::Absent { errno: error, .. } => error,
         Failure::Restart => libc::EINTR,
-        Failure::Absent { feature, errno } => {
-            refuse_confined(format!("{feature}: it is not simulated").leak());
-            errno
-        }
         Failure::Refused(what) => {
             refuse_confined(Box::leak(what));
             libc::ENOSYS

@@ -88,6 +88,9 @@ impl Running {
         points::run_on_before_stop(|thread| std::ptr::eq(&*thread.running, self));
         self.is_released.set(true);
         LINKED.parked.forget(self);
+        if let Some(initial) = LINKED.initial_statics.get() {
+            guard::unguarded(|| initial.note_failpoints_of_test(&LINKED.statics_in_place));
+        }
         if let Some(mapped) = self.blocks.take_total() {
             let threads = LINKED.threads.borrow();
             let suspended = threads.values().filter(|it| std::ptr::eq(&*it.running, self) && !it.has_ended());

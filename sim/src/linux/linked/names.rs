@@ -52,15 +52,19 @@ pub(super) unsafe fn look_up(
     // SAFETY: texts are null or end in a zero byte; hints are null or valid, and zero is valid for all their parts.
     let (host, service, hints) =
         unsafe { (text(host), text(service), hints.as_ref().copied().unwrap_or(std::mem::zeroed())) };
-    let address = match address(host.as_deref(), service.as_deref(), &hints) {
-        Ok(address) => address,
+    let addresses = match addresses(host.as_deref(), service.as_deref(), &hints) {
+        Ok(addresses) => addresses,
         Err(code) => return code,
     };
-    let family =
-        if address.is_ipv6() || hints.ai_family == libc::AF_INET6 { libc::AF_INET6 } else { libc::AF_INET };
-    let bytes = encode_address(address, family);
     let mut list = null_mut();
-    for (kind, protocol) in KINDS {
+    // The list is built from its end, and glibc puts IPv6 first.
+    for (address, (kind, protocol)) in addresses.into_iter().flat_map(|it| KINDS.map(|kind| (it, kind))) {
+        let family = if address.is_ipv6() || hints.ai_family == libc::AF_INET6 {
+            libc::AF_INET6
+        } else {
+            libc::AF_INET
+        };
+        let bytes = encode_address(address, family);
         if ![0, kind].contains(&hints.ai_socktype) || ![0, protocol].contains(&hints.ai_protocol) {
             continue;
         }
@@ -85,8 +89,8 @@ pub(super) unsafe fn look_up(
     if list.is_null() { libc::EAI_SOCKTYPE } else { 0 }
 }
 
-/// Returns the address of a host and a service, or the error of `getaddrinfo`.
-fn address(host: Option<&str>, service: Option<&str>, hints: &addrinfo) -> Result<SocketAddr, c_int> {
+/// Returns the addresses of a host and a service, or the error of `getaddrinfo`.
+fn addresses(host: Option<&str>, service: Option<&str>, hints: &addrinfo) -> Result<Vec<SocketAddr>, c_int> {
     let has = |flag| hints.ai_flags & flag != 0;
     LINKED.unknown_name.take();
     if hints.ai_flags & !0x7ff != 0 || (has(libc::AI_CANONNAME) && host.is_none() && service.is_some()) {
@@ -103,16 +107,21 @@ fn address(host: Option<&str>, service: Option<&str>, hints: &addrinfo) -> Resul
         Some((name, _)) => SERVICES.iter().find(|it| it.0 == name).ok_or(libc::EAI_SERVICE)?.1,
     };
     let numeric = host.and_then(numeric_address);
-    let ip = match host.map(|host| (host, numeric)) {
-        None if has(libc::AI_PASSIVE) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
-        None => Ipv4Addr::LOCALHOST.into(),
-        Some((_, Some(ip))) => ip,
+    let (ip, second) = match host.map(|host| (host, numeric)) {
+        None if has(libc::AI_PASSIVE) => (IpAddr::from(Ipv4Addr::UNSPECIFIED), None),
+        None => (Ipv4Addr::LOCALHOST.into(), None),
+        Some((_, Some(ip))) => (ip, None),
         Some(_) if has(libc::AI_NUMERICHOST) => return Err(libc::EAI_NONAME),
         Some((name, _)) => address_of(name).map_err(|why| {
             LINKED.unknown_name.replace(Some(why));
             libc::EAI_NONAME
         })?,
     };
+    match (second, hints.ai_family) {
+        (Some(second), libc::AF_INET6) => return Ok(vec![(second, port).into()]),
+        (Some(second), libc::AF_UNSPEC) => return Ok(vec![(ip, port).into(), (second, port).into()]),
+        _ => {}
+    }
     let ip = match (ip, hints.ai_family) {
         (IpAddr::V4(_), libc::AF_INET6) if numeric.is_some() => {
             Some(ip).filter(|_| has(libc::AI_V4MAPPED)).ok_or(EAI_ADDRFAMILY)?
@@ -124,7 +133,7 @@ fn address(host: Option<&str>, service: Option<&str>, hints: &addrinfo) -> Resul
         (ip, libc::AF_UNSPEC | libc::AF_INET | libc::AF_INET6) => ip,
         _ => return Err(libc::EAI_FAMILY),
     };
-    Ok(SocketAddr::new(ip, port))
+    Ok(vec![SocketAddr::new(ip, port)])
 }
 
 /// Parses an address, also in the older notations of IPv4, such as `127.1` and `0`.
@@ -168,16 +177,16 @@ unsafe fn text(text: *const c_char) -> Option<String> {
     (!text.is_null()).then(|| unsafe { CStr::from_ptr(text) }.to_string_lossy().into_owned())
 }
 
-/// Names have no case, and may end in a dot.
-fn address_of(host: &str) -> Result<IpAddr, String> {
+/// Returns the first and the second address of a host. Names have no case, and may end in a dot.
+fn address_of(host: &str) -> Result<(IpAddr, Option<IpAddr>), String> {
     let is_host = |name: &str| name.eq_ignore_ascii_case(host.strip_suffix('.').unwrap_or(host));
     if is_host("localhost") {
-        return Ok(Ipv4Addr::LOCALHOST.into());
+        return Ok((Ipv4Addr::LOCALHOST.into(), None));
     }
     with_world(|world| {
-        let exact = world.names.get(host).map(|node| &world.nodes[node.index()]);
-        if let Some(node) = exact.or_else(|| world.nodes.iter().find(|node| is_host(&node.name))) {
-            return Ok(node.ip);
+        let similar = || world.nodes.iter().position(|node| is_host(&node.name)).map(crate::NodeId::at);
+        if let Some(node) = world.names.get(host).copied().or_else(similar) {
+            return Ok((world.ip_of(node), world.ipv6_of(node)));
         }
         world.miss_name(CONTEXT.with(|context| context.node.get()), host);
         let names: Vec<&str> = world.nodes.iter().map(|node| &*node.name).collect();

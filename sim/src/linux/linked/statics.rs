@@ -15,6 +15,7 @@ use super::space::inheritance::Inheritance;
 use super::space::{allocator, arguments};
 use super::swap::Swapper;
 use crate::linux::fork::llvm_profile::without_counters;
+use crate::linux::fork::notes::note_once;
 use crate::linux::syscall::page_size;
 use crate::process::AnyMain;
 
@@ -102,6 +103,25 @@ impl Initial {
     /// Returns whether other code may reach memory of a process whose main function has `captured` these words.
     pub(super) fn shares_memory(&self, captured: &[usize]) -> bool {
         self.inheritance.shares_memory(captured)
+    }
+
+    /// Says so if the test has configured failpoints since its first process began. They seem to apply to all code, but do not.
+    pub(super) fn note_failpoints_of_test(&self, in_place: &InPlace) {
+        let Some(memory) = self.inheritance.failpoints.map(|it| &it.memory) else { return };
+        let value_in = |parts: &[Part]| {
+            let part = parts.iter().find(|part| part.memory().contains(&memory.start))?;
+            Some(part.content.get(memory.start - part.start..memory.end - part.start)?.to_vec())
+        };
+        let of_test = match in_place.get() {
+            Some(statics) => value_in(&statics.parts.borrow()),
+            None => Some(Part::in_place(memory.clone()).content),
+        };
+        if of_test != value_in(&self.parts) {
+            note_once(
+                "the test's failpoints reach no process, because each has its own static variables. Call `fail::cfg` in \
+                 the process",
+            );
+        }
     }
 
     /// Returns the variables for a process that starts.

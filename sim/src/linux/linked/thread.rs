@@ -200,7 +200,7 @@ impl Shared<Thread> {
         LINKED.threads.borrow_mut().insert(unsafe { libc::pthread_self() }, self);
         self.note_continuation();
         enter();
-        self.running.logs.begin_thread(self.running.is_parallel.get());
+        self.running.logs.begin_thread(self.running.is_parallel.get(), super::entrance::await_holds);
     }
 }
 

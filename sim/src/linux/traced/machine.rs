@@ -28,10 +28,10 @@ use crate::engine::property::found;
 use crate::engine::{CONTEXT, with_world};
 use crate::linux::kernel::{Boot, Kernel, Process, Result, Signal};
 use crate::outcome::FindingKind;
+use crate::process::Exit;
 use crate::process::ProcessCode;
 use crate::process::debugger::Ending;
 use crate::process::exec::Handle;
-use crate::process::{AbsentFeature, Exit};
 use crate::{NodeId, guard};
 
 pub(super) struct Machine {
@@ -249,16 +249,7 @@ impl Machine {
     /// Records that a process has asked for an unsupported feature. Returns whether the run continues.
     pub(super) fn tolerates(&self, process: &Process, feature: &str) -> bool {
         self.absent.borrow_mut().entry(process.pid).or_default().insert(feature.to_owned());
-        with_world(|world| {
-            if world.executables.report.absent.iter().all(|known| known.feature != feature) {
-                let node = world.node_name(self.node).to_owned();
-                world.executables.report.absent.push(AbsentFeature {
-                    node,
-                    program: process.name(),
-                    feature: feature.to_owned(),
-                });
-            }
-        });
+        process.note_absent(feature);
         !self.handle.program.is_strict
     }
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
-use super::PortName;
+use super::{PortName, first_address};
 use crate::NodeId;
 
 /// The local addresses that a socket is bound to.
@@ -24,7 +24,8 @@ impl Scope {
         match self.ip {
             // A node whose public address is one of IPv6 has no other that 0.0.0.0 could stand for.
             IpAddr::V4(own) if own.is_unspecified() => {
-                ip.is_ipv4() || !(ip.is_loopback() || ip.is_unspecified())
+                let is_special = || ip.is_loopback() || ip.is_unspecified() || ip.is_multicast();
+                ip.is_ipv4() || !(is_special() || first_address(ip).is_some())
             }
             IpAddr::V6(own) if own.is_unspecified() => ip.is_ipv6() || !self.is_v6_only,
             own => own == ip,

@@ -21,16 +21,16 @@ pub use rules::{Fate, Rule, RuleId};
 
 pub(crate) use bindings::{Binding, BindingKey, Bindings, Reuse, Role, Scope};
 pub(crate) use calls::Calls;
-pub(crate) use host::{Host, Route};
+pub(crate) use host::{Host, Route, first_address};
 pub(crate) use message::{Buffer, CallKey, Content, Header, Label, Message, Packet, Status};
 pub(crate) use messages::{Messages, POOLED_BYTES};
-pub(crate) use ports::{Closed, Port, PortKey, PortName, Ports, ReceiveBuffer, Refusal};
+pub(crate) use ports::{Closed, Membership, Port, PortKey, PortName, Ports, ReceiveBuffer, Refusal};
 pub(crate) use rules::Rules;
 pub(crate) use waiters::Waiters;
 pub(crate) use watch::Watch;
 
 use std::collections::VecDeque;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::task::Waker;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
@@ -78,6 +78,10 @@ pub(crate) struct Net {
     pub(crate) rules: Rules,
     /// The nodes with an address other than the default.
     pub(crate) addresses: FxHashMap<IpAddr, NodeId>,
+    /// Whether each node has a second address, of IPv6.
+    pub(crate) has_ipv6: bool,
+    /// The multicast groups of IPv6 to which datagrams were sent.
+    pub(crate) groups_v6: Vec<Ipv6Addr>,
     pub(crate) ports: Ports,
     pub(crate) bindings: Bindings,
     /// While a system call runs: its messages to its own node, which arrive before it returns.
@@ -101,6 +105,8 @@ impl Net {
             datagram_kind: None,
             rules: Rules::new(),
             addresses: FxHashMap::with_hasher(FxBuildHasher),
+            has_ipv6: false,
+            groups_v6: Vec::new(),
             ports: Ports::new(),
             bindings: Bindings::new(),
             immediate: None,
@@ -129,6 +135,8 @@ impl Net {
         self.tallies.clear();
         self.datagram_kind = None;
         self.addresses.clear();
+        self.has_ipv6 = false;
+        self.groups_v6.clear();
         self.bindings.clear();
         self.immediate = None;
     }

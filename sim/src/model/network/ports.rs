@@ -1,7 +1,7 @@
 //! The ports on which nodes receive datagrams and calls.
 
 use std::collections::VecDeque;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::task::Waker;
 
 use super::messages::Inbox;
@@ -88,6 +88,16 @@ pub(crate) struct ReceiveBuffer {
     pub(crate) watch: Watch,
     /// `None` without `IP_RECVERR`.
     pub(crate) errors: Option<VecDeque<Refusal>>,
+    pub(crate) memberships: Vec<Membership>,
+    /// Whether it also gets the multicast groups that only other sockets of its node have joined, for IPv4 and IPv6.
+    pub(crate) takes_all_groups: [bool; 2],
+}
+
+/// A multicast group on one interface.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Membership {
+    pub(crate) group: IpAddr,
+    pub(crate) is_on_loopback: bool,
 }
 
 /// A datagram that was answered with "port unreachable", as far as the answer quotes it.

@@ -1,6 +1,7 @@
 //! Sockets and names.
 
 mod endings;
+mod groups;
 mod local;
 mod names;
 mod options;

@@ -45,8 +45,8 @@ pub(crate) fn stories() -> Option<Vec<Story>> {
             if starts_program {
                 _ = std::process::Command::new("true").status();
             } else {
-                let (group, any) = ([239, 1, 2, 3].into(), [0; 4].into());
-                _ = std::net::UdpSocket::bind("0.0.0.0:0").unwrap().join_multicast_v4(&group, &any);
+                #[cfg(target_os = "linux")]
+                let _ = rustix::thread::set_thread_groups(&[]);
             }
         });
         stage.world().wait(node).await;

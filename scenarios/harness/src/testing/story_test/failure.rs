@@ -4,14 +4,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::progress::TestProgress;
-use super::{Settings, StoryTest};
-use crate::campaign::{KeptFinding, Recipe, SavedRun, TimeBudget, Workers, cores, measure_rare_finding};
+use super::{Settings, StoryTest, TestFunction, runtime};
+use crate::campaign::{
+    Corpus, KeptFinding, Recipe, SavedRun, TimeBudget, Workers, cores, measure_rare_finding,
+};
 use crate::cli::failure::FailureJob;
 use crate::diagnosis::shrink::{Minimality, ShrinkBudget};
 use crate::outcome::{RunResult, ViolationKind};
 use crate::report::{self, headline};
 use crate::run::Catalog;
 use crate::support::{CommandError, LIKELY_CAUSE, link, print_note, printable, shell_word};
+use crate::testing::seeds::is_replay;
 
 /// The maximum number of runs for shrinking a failure, as in the command `shrink`.
 const MAX_SHRINK_RUNS: u64 = 5000;
@@ -31,7 +34,7 @@ impl FailedRun {
         let by_seed = replay(&self.outcome.reference(), settings);
         let mut lines: Vec<_> =
             report::other_failures(&self.outcome).map(|title| format!("also: {title}")).collect();
-        let has_wrong_setting = settings.native && self.outcome.lacks_isolation();
+        let has_wrong_setting = settings.process.is_native && self.outcome.lacks_isolation();
         if has_wrong_setting {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         }
@@ -40,13 +43,25 @@ impl FailedRun {
             lines.push(format!("replay:  {by_seed}"));
             return Ok(self.message(seed, &lines));
         }
-        let kept_line = self.kept.is_none().then(|| self.announce_and_keep(settings));
-        lines.extend(self.explain(settings, kept_line.is_some())?);
+        let earlier = if is_replay() { self.earlier_finding(settings) } else { None };
+        let kept_line = (self.kept.is_none() && earlier.is_none()).then(|| self.announce_and_keep(settings));
+        lines.extend(self.explain(test.function, settings, kept_line.is_some())?);
+        lines.extend(earlier.map(|path| format!("not shrunk again: {} has this failure", path.display())));
         // Prefer to replay the file, since the seed alone would give the original run and shrink it again.
         lines.push(format!("replay:  {}", self.file().map_or(by_seed, |file| replay(&file, settings))));
         lines.extend(kept_line);
         lines.extend(self.id_line(settings));
         Ok(self.message(seed, &lines))
+    }
+
+    /// Returns the file in which the corpus keeps this failure of this test already.
+    fn earlier_finding(&self, settings: &Settings) -> Option<PathBuf> {
+        let id = |run: &RunResult| run.failures.first().map(|failure| failure.id());
+        let is_same = |saved: SavedRun| {
+            saved.recipe.story == self.recipe.story
+                && saved.expected.as_ref().map(id) == Some(id(&self.outcome))
+        };
+        Corpus::files(&settings.corpus).ok()?.into_iter().find(|path| SavedRun::load(path).is_ok_and(is_same))
     }
 
     /// Returns the path of the finding, for a command line.
@@ -105,7 +120,12 @@ impl FailedRun {
     }
 
     /// Shrinks the run if it `is_new`, and writes its HTML report. Returns lines for the test's failure message.
-    fn explain(&mut self, settings: &Settings, is_new: bool) -> Result<Vec<String>, CommandError> {
+    fn explain(
+        &mut self,
+        function: TestFunction,
+        settings: &Settings,
+        is_new: bool,
+    ) -> Result<Vec<String>, CommandError> {
         let file = self.kept.as_ref().map(|kept| kept.path.clone());
         let reference = self.file().unwrap_or_else(|| self.outcome.reference());
         let time = if is_new && self.outcome.verdict.is_failure() {
@@ -163,6 +183,11 @@ impl FailedRun {
         lines.extend(report::file_system_line(&self.outcome));
         lines.extend(report::disk_error_lines(&self.outcome));
         lines.extend(handled.advice);
+        if !matches!(function, TestFunction::Story(_)) && !settings.process.is_native {
+            let may_choose =
+                matches!(function, TestFunction::AsyncMain(_)) && settings.process.runtime.is_none();
+            lines.extend(runtime::remedy(&handled.recipe, may_choose, &mut settings.limits.pool(1))?);
+        }
         lines.extend(summary.map(|summary| format!("shrunk to: {summary}")));
         lines.extend(
             handled.excerpt.text.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()),

@@ -7,6 +7,7 @@ mod function;
 mod profile;
 mod progress;
 mod registry;
+mod runtime;
 mod seeds;
 mod settings;
 
@@ -107,7 +108,7 @@ impl StoryTest {
         if let Some(why) = crate::run::unsupported::reason(&failure.outcome) {
             return Err(CommandError::usage(why));
         }
-        let has_wrong_setting = settings.native && failure.outcome.lacks_isolation();
+        let has_wrong_setting = settings.process.is_native && failure.outcome.lacks_isolation();
         let is_violation =
             matches!(failure.outcome.verdict, Verdict::Safety | Verdict::Liveness) && !has_wrong_setting;
         let message = failure.report(self, settings)?;
@@ -115,8 +116,8 @@ impl StoryTest {
     }
 
     fn to_story(&self, settings: &Settings) -> Story {
-        let (function, test, is_native) = (self.function, self.program.test(), settings.native);
-        let function = move |stage| function.run(stage, is_native);
+        let (function, test, process) = (self.function, self.program.test(), settings.process);
+        let function = move |stage| function.run(stage, process);
         let claim = test.rsplit("::").next().unwrap_or(test).replace('_', " ");
         let story = Story::new(story_name(self.program.path).leak(), claim.leak(), function);
         settings.apply(story)

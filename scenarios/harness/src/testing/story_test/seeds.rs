@@ -11,9 +11,12 @@ use anstream::adapter::strip_str;
 use super::failure::FailedRun;
 use super::progress::TestProgress;
 use super::{Settings, profile, registry, story_name};
-use crate::campaign::{Campaign, CampaignEvent, CampaignPlan, Corpus, KnownFailures, Pool, SavedRun, cores};
-
+use crate::campaign::{
+    Campaign, CampaignEvent, CampaignPlan, Corpus, KnownFailures, Pool, Recipe, SavedRun, cores,
+};
+use crate::cli::single_run::repeat_with_trace;
 use crate::report;
+use crate::report::html::HtmlReport;
 use crate::run::Catalog;
 use crate::story::StoryDefinition;
 use crate::support::ci_log::inert;
@@ -57,11 +60,12 @@ pub(super) fn run(story: &StoryDefinition, settings: &Settings) -> Result<TestRe
         print!("{}", strip_str(&inert(&report::transcript(rehearsal))));
     }
     let (progress, cpu_seconds) = (TestProgress::start(story.name()), pool.cpu_seconds());
-    let (has_failed, mut first) = (Cell::new(false), None);
+    let (has_failed, mut first, mut replayed) = (Cell::new(false), None, None);
     campaign.run(&mut pool, &known, &has_failed, &mut |event| {
         let CampaignEvent::Counted(request, outcome, tallies) = event else { return Ok(()) };
         profile::suggest_if_slow(cpu_seconds.get());
         progress.note(format_args!("{} seeds so far", tallies[0].runs));
+        replayed = is_replay().then(|| request.recipe.repeating(outcome));
         // The earliest seed that fails is reported, whatever the number of workers.
         if fails_test(outcome) && first.as_ref().is_none_or(|(tag, _)| request.tag < *tag) {
             first = Some((
@@ -82,6 +86,9 @@ pub(super) fn run(story: &StoryDefinition, settings: &Settings) -> Result<TestRe
         return Ok(TestResult::Fails(Box::new(failure)));
     }
 
+    if let Some(recipe) = replayed {
+        print_log(recipe, settings)?;
+    }
     if let Some(result) = verify_fixes(&mut corpus, &mut pool, &progress)? {
         return Ok(result);
     }
@@ -95,6 +102,17 @@ pub(super) fn run(story: &StoryDefinition, settings: &Settings) -> Result<TestRe
     let result = conclude(tally, &known);
     print_summary(&result, story, began.elapsed());
     Ok(why_undecided(&result).map_or(TestResult::Holds, TestResult::Undecided))
+}
+
+/// Prints what the nodes of a run have printed and done, where the test runner captures it.
+fn print_log(recipe: Recipe, settings: &Settings) -> Result<(), CommandError> {
+    if let (outcome, Some(trace)) = repeat_with_trace(recipe, settings.limits)? {
+        let log = HtmlReport { trace: &trace, ..HtmlReport::of(&outcome) }
+            .log(false)
+            .map_err(CommandError::Internal)?;
+        log.iter().for_each(|line| println!("{}", strip_str(&inert(line))));
+    }
+    Ok(())
 }
 
 /// Returns the result of the first finding whose similar runs do not show it to be fixed.

@@ -5,14 +5,18 @@ use std::time::Duration;
 
 use stormglass_sim::Schedule;
 
-use super::function::TestFunction;
+use super::function::{ProcessSettings, TestFunction};
+use super::runtime::Runtime;
 use crate::Story;
 use crate::campaign::{KnownFailures, Limits, Schedules, TimeBudget};
 use crate::story::rules::{NO_WORKERS, StoryRules};
-use crate::support::{date, duration};
+use crate::support::{date, duration, duration_or_zero};
 
 /// The number of seeds of a test that sets neither `seeds` nor `time`.
 const SEEDS: u64 = 100;
+
+/// The longest delay of a thread in a test of one process. It outlasts a timeout of one second, but no generous one.
+const MAX_DELAY: Duration = Duration::from_secs(2);
 
 /// The environment variables that replace the budget of every test.
 const SEEDS_VARIABLE: &str = "STORMGLASS_SEEDS";
@@ -32,7 +36,7 @@ pub struct Settings {
     pub(super) limits: Limits,
     limit: Option<Duration>,
     epoch: Option<Duration>,
-    pub(super) native: bool,
+    pub(super) process: ProcessSettings,
     rules: StoryRules,
     catches: Vec<&'static str>,
     tolerates: Vec<&'static str>,
@@ -54,7 +58,7 @@ impl Default for Settings {
             limits: Limits::default(),
             limit: None,
             epoch: None,
-            native: false,
+            process: ProcessSettings { is_native: false, runtime: None, max_delay: MAX_DELAY },
             rules: StoryRules { is_test: true, ..StoryRules::default() },
             catches: Vec::new(),
             tolerates: Vec::new(),
@@ -143,8 +147,50 @@ impl Settings {
     }
 
     /// Whether all code runs on the thread of the world.
-    pub fn native(self, native: bool) -> Settings {
-        Settings { native, ..self }
+    pub fn native(mut self, native: bool) -> Settings {
+        self.process.is_native = native;
+        self
+    }
+
+    /// The longest time for which a seed may delay a thread of a test of one process.
+    pub fn max_delay(self, time: &str) -> Settings {
+        self.set("max_delay", duration_or_zero(time), |settings, time| settings.process.max_delay = time)
+    }
+
+    /// The kind of tokio's runtime, as in `tokio::test`.
+    pub fn flavor(self, name: &str) -> Settings {
+        let runtime = match name {
+            "multi_thread" => Ok(Runtime::MultiThread),
+            "current_thread" => Ok(Runtime::CurrentThread),
+            "local" => Ok(Runtime::Local),
+            _ => Err(format!("{name:?} is none of \"multi_thread\", \"current_thread\" and \"local\"")),
+        };
+        self.set("flavor", runtime, Settings::set_runtime)
+    }
+
+    /// Whether tokio's clock starts paused, as in `tokio::test`. The runtime then has one thread.
+    pub fn start_paused(self, is_paused: bool) -> Settings {
+        if is_paused { self.set("start_paused", Ok(Runtime::Paused), Settings::set_runtime) } else { self }
+    }
+
+    fn set_runtime(&mut self, runtime: Runtime) {
+        match (self.process.runtime.replace(runtime), runtime) {
+            (Some(Runtime::Paused), Runtime::MultiThread) | (Some(Runtime::MultiThread), Runtime::Paused) => {
+                self.error.get_or_insert("`start_paused` needs a runtime with one thread".to_owned());
+            }
+            (Some(Runtime::Paused), _) => self.process.runtime = Some(Runtime::Paused),
+            _ => {}
+        }
+    }
+
+    /// The name that `tokio::test` has for [`workers`](Self::workers).
+    pub fn worker_threads(self, count: usize) -> Settings {
+        self.workers(count)
+    }
+
+    /// The argument `name` of `tokio::test`, and its `crate`, which the attribute renames. Neither changes what a test does.
+    pub fn name(self, _ignored: &str) -> Settings {
+        self
     }
 
     /// See [`Story::catches`].
@@ -176,6 +222,14 @@ impl Settings {
         if plants_bugs && !matches!(function, TestFunction::Story(_)) {
             return Err(
                 "`catches` and `tolerates` need a `Stage`, whose method `bug` says what to plant".to_owned()
+            );
+        }
+        if self.process.runtime.is_some()
+            && (self.process.is_native || !matches!(function, TestFunction::AsyncMain(_)))
+        {
+            return Err(
+                "`flavor` and `start_paused` need an `async fn` without a `Stage` and without `native`"
+                    .to_owned(),
             );
         }
         self.error.clone().map_or(Ok(()), Err)
@@ -221,7 +275,7 @@ impl Settings {
         // Preempted threads may still stall, since that is the purpose of a build with preemption points.
         story.requires_fair_schedule =
             matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo));
-        story.mark_as_test(self.native);
+        story.mark_as_test(self.process.is_native);
         story
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 
 use crate::Stage;
-use crate::outcome::{Failure, FailureSignature, Verdict, Violation};
+use crate::outcome::Failure;
 use crate::support::{printable, span};
 
 const ONE_LEADER: &str = "a term has at most one leader";
@@ -142,11 +142,6 @@ impl<M> Checks<M> {
     }
 
     fn report(&self, claim: &str, witness: String) {
-        let violation = Violation::new("claim", claim, printable(&format!("{claim}: {witness}")));
-        let identity = FailureSignature::Assertion { message: claim.to_owned() };
-        self.stage
-            .context()
-            .evidence
-            .report(vec![Failure::new(Verdict::Safety, violation).identified_as(identity)]);
+        self.stage.context().evidence.report(vec![Failure::of_invariant(claim, &witness)]);
     }
 }

@@ -37,7 +37,7 @@ use super::active::{self, ActiveEffects};
 use super::idle::IdlePeriods;
 use super::log::FinishedWait;
 use super::past::PastEvents;
-use super::plan::LATE;
+use super::plan::{LATE, StormPlan};
 use super::planner::{Planner, StormView};
 use super::state::StormState;
 use super::step::{Fault, FaultOrigin, PlanStep, Script};
@@ -181,12 +181,8 @@ impl Injector {
     }
 
     /// Runs the tracks, rates and crash points of a storm, and ends all faults. A fixed sequence has no weather.
-    pub(crate) async fn storm(
-        mut self,
-        script: &Script,
-        planners: Vec<Box<dyn Planner>>,
-        weather: Option<&Weather>,
-    ) {
+    pub(crate) async fn storm(mut self, plan: StormPlan, weather: Option<&Weather>) {
+        let StormPlan { ref script, planners, at_points, .. } = plan;
         self.has_removable_faults = true;
         self.recovery_errors.clone_from(&script.rates.recoveries);
         if let Some(weather) = weather {
@@ -218,8 +214,12 @@ impl Injector {
             script.rates.stragglers.map(|by| active::delay_stragglers(this.world, &this.topology, by));
         // Faults that may target the leader need samples of the traffic, from which it is guessed.
         let needs_traffic = this.script_index.is_some() || !planners.iter().all(|one| one.is_periodic());
-        let tracks = planners.into_iter().enumerate().map(|(index, planner)| this.follow(index, planner));
+        let tracks = planners
+            .into_iter()
+            .enumerate()
+            .map(|(index, planner)| this.follow(index, planner, TrackState::default()));
         let storm = join3(this.sleep_until(script.lasts), join_all(tracks), this.crash_at_points(script));
+        let storm = this.with_planner_at_points(storm, at_points);
         if needs_traffic {
             select(pin!(storm), pin!(this.traffic.watch())).await;
         } else {
@@ -242,7 +242,7 @@ impl Injector {
 
     /// Takes the steps of one planner outside of a storm, and returns when its faults have ended.
     pub(crate) async fn run(self, planner: Box<dyn Planner>) {
-        Rc::new(self).follow(0, planner).await;
+        Rc::new(self).follow(0, planner, TrackState::default()).await;
     }
 
     /// Adds the events of the servers to the past, and perhaps their sites to the log, until the result is dropped.
@@ -258,8 +258,8 @@ impl Injector {
     }
 
     /// Takes the steps of a planner as the track at `index`, and returns when all its faults have ended.
-    async fn follow(self: &Rc<Self>, index: usize, mut planner: Box<dyn Planner>) {
-        let (mut track, mut running) = (TrackState::default(), RunningFaults::default());
+    async fn follow(self: &Rc<Self>, index: usize, mut planner: Box<dyn Planner>, mut track: TrackState) {
+        let mut running = RunningFaults::default();
         let mut plan = |track: &TrackState| planner.next(&self.view(track));
         while let Some(steps) = plan(&track) {
             for step in steps.into_iter().filter(|step| self.admits(step)) {

@@ -28,9 +28,9 @@ impl Injector {
         if !matches!(due.fault.kind, Kind::Commands | Kind::Membership) {
             self.shared.borrow_mut().actions.note_fault();
         }
-        // A restart at a disk change, a sync or a reply also counts as a fault of the kind `CrashPoints`.
+        // A restart at a site, a sync or a reply also counts as a fault of the kind `CrashPoints`.
         let is_at_point = match &due.trigger {
-            Some(FaultTrigger::Event { event, .. }) => matches!(event.action, Action::Changes { .. }),
+            Some(FaultTrigger::Event { event, .. }) => crate::faults::sites::is_site(&event.action),
             trigger => trigger.is_some(),
         };
         if is_at_point && due.fault.kind.restarts() {
@@ -162,7 +162,10 @@ impl Injector {
             FaultTrigger::Event { event, at } => (event, self.world.now() - *at),
         };
         let action = match &event.action {
-            Action::Printed(line) => format!("printed \"{line:.160}\""),
+            Action::Printed(line) => match event.action.point() {
+                Some(point) => format!("reached the point `{point:.160}`"),
+                None => format!("printed \"{line:.160}\""),
+            },
             Action::Connects(to) => format!("connected to {}", self.world.name(*to)),
             Action::Sent { to, bytes } => format!("sent {bytes} bytes to {}", self.world.name(*to)),
             Action::Changes { operation, path, .. } => {

@@ -4,16 +4,22 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::future::pending;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::channel::oneshot;
+use futures::future::{Either, join, select};
 use stormglass_sim::NodeId;
-use stormglass_sim::activity::{Action, Event, LogLevel, include_native_nodes, next_event_down_to};
+use stormglass_sim::activity::{
+    Action, Event, LogLevel, include_native_nodes, next_event, next_event_down_to,
+};
 
 use super::{Injector, TrackState, before};
 use crate::faults::log::{AwaitedEvent, FinishedWait, SkipReason, StormPosition, TOLERANCE};
-use crate::faults::step::{EventPattern, FaultTargets, Wait};
+use crate::faults::planner::Planner;
+use crate::faults::sites::is_site;
+use crate::faults::step::{EventPattern, FaultTargets, PlanStep, Wait};
 
 /// A wait for at least this many writes asks the clients for a burst.
 const BURST: u64 = 16;
@@ -114,6 +120,39 @@ impl Injector {
         }
     }
 
+    /// Awaits `storm`. If a server reaches a named point meanwhile, `planner` gets a track, which begins with a wait for that visit.
+    pub(super) async fn with_planner_at_points(
+        self: &Rc<Self>,
+        storm: impl Future,
+        planner: Option<Box<dyn Planner>>,
+    ) {
+        let (Some(planner), Some(number)) = (planner, self.script_index) else {
+            storm.await;
+            return;
+        };
+        let this = self.clone();
+        let is_point = move |event: &Event| {
+            event.action.point().is_some()
+                && this.topology.servers.contains(&event.node)
+                && !this.is_suspended()
+        };
+        let storm = pin!(storm);
+        let Either::Right((visit, storm)) = select(storm, pin!(next_event(Box::new(is_point)))).await else {
+            return;
+        };
+        let (event, at) = (visit.event.clone(), self.world.now());
+        let targets = FaultTargets::at(self.world, &[event.node]);
+        let wait = Wait::for_event(EventPattern::Like(event.shape), targets, self.now() + TOLERANCE);
+        let index = {
+            let tracks = &mut self.shared.borrow_mut().record.scripts[number].tracks;
+            tracks.push(vec![PlanStep::Wait(wait)]);
+            tracks.len() - 1
+        };
+        let trigger = Some(FaultTrigger::Event { event, at });
+        let track = TrackState { trigger, occurrence: Some(visit), round: at, ..TrackState::default() };
+        join(storm, self.follow(index, planner, track)).await;
+    }
+
     /// Lets the disk change that a track has awaited take effect, and keeps its thread suspended.
     pub(super) async fn complete(&self, track: &mut TrackState) {
         let Some(change) = track.occurrence.take() else { return };
@@ -181,7 +220,7 @@ impl Injector {
                     tried.borrow_mut().insert((event.node, event.shape))
                         && past.draw_is_trigger(odds, event, servers)
                 }
-                (EventPattern::Site(odds), Action::Changes { .. }) => odds.admits(event.shape),
+                (EventPattern::Site(odds), action) => is_site(action) && odds.admits(event.shape),
                 (EventPattern::Like(shape) | EventPattern::Shape(shape), _) => *shape == event.shape,
                 _ => false,
             }

@@ -92,6 +92,8 @@ pub(crate) struct StormPlan {
     /// The record that replays the storm. It has the length and the rates, and the injector adds the steps.
     pub(crate) script: Script,
     pub(crate) planners: Vec<Box<dyn Planner>>,
+    /// A further planner, which begins when a server reaches a named point. So it changes no run that has none.
+    pub(crate) at_points: Option<Box<dyn Planner>>,
     pub(crate) remark: Option<UnsuitedStrategy>,
 }
 
@@ -112,7 +114,7 @@ impl StormPlan {
             rates: drawn.rates,
             ..Script::default()
         };
-        Self { script, planners, remark: None }
+        Self { script, planners, at_points: None, remark: None }
     }
 
     /// Returns the plan of a storm without periodic faults, and with only those rates that every seed may have.
@@ -142,7 +144,7 @@ impl StormPlan {
             steps.retain(|step| !matches!(step, PlanStep::Begin(fault) if !weather.may_repeat(fault.kind)));
             planners.push(Box::new(steps));
         }
-        Self { script, planners, remark: None }
+        Self { script, planners, at_points: None, remark: None }
     }
 }
 

@@ -93,6 +93,7 @@ impl StormPlan {
         faults.retain(|fault| !fault.is_at_crash_point || self.script.rates.crash_points.is_empty());
         let agenda = agenda(&faults);
         let planner = RepeatPlanner { faults, agenda, servers: servers.to_vec(), ..RepeatPlanner::default() };
+        self.at_points = None;
         self.planners.retain(|other| other.is_periodic());
         self.planners.push(Box::new(planner));
     }

@@ -1,4 +1,4 @@
-//! Plans faults at the *sites* of servers, their kinds of disk changes. Each site has the same chance, however often it is
+//! Plans faults at the *sites* of servers, their kinds of disk changes and their named points. Each site has the same chance, however often it is
 //! visited, so that the first write to a new file is struck as often as an append.
 
 use std::time::Duration;
@@ -22,6 +22,9 @@ const MIN_SITES: u64 = 4;
 /// The percentage of a single server's seeds with this planner in which its disk is nearly full for a while.
 const NEARLY_FULL: u64 = 15;
 
+/// The percentage of the seeds that get this planner once a server reaches a named point, whatever their strategy.
+const AT_POINTS: u64 = 60;
+
 struct SitePlanner {
     weather: Weather,
     times: StormTimes,
@@ -34,23 +37,42 @@ struct SitePlanner {
 /// Returns the planners of a seed, which has them with a chance of `percent`.
 pub(super) fn draw(inputs: &PlanInputs<'_>, times: StormTimes, percent: u64) -> Vec<Box<dyn Planner>> {
     use Kind::*;
-    // A story that allows crash points also tolerates crashes at disk changes.
-    let weather = if inputs.weather.has(CrashPoints) { inputs.weather.crashes() } else { inputs.weather };
+    let weather = weather_at_sites(inputs);
     let has_faults = weather.allows_any(&[Crashes, PowerLosses, WriteErrors, SyncErrors, FullDisks]);
     let mut rng = SmallRng(RandomStream::Weather("sites").open(inputs.world).next_u64());
     if !has_faults || inputs.topology.servers.is_empty() || !rng.percent(percent) {
         return Vec::new();
     }
-    // A single server recovers without an election, so more faults fit into its storm.
     let is_alone = inputs.topology.servers.len() == 1;
     let mut planners = Vec::new();
     if weather.allows(FullDisks) && is_alone && rng.percent(NEARLY_FULL) {
         planners.push(Timeline::boxed(vec![nearly_full_disk(times, &mut rng)]));
     }
-    let strikes_per_round = if is_alone { 6 } else { 2 } << rng.below(2);
-    let planner = SitePlanner { weather, times, strikes_per_round, odds: SiteOdds::default(), rng };
-    planners.push(Box::new(planner));
+    planners.push(SitePlanner::boxed(inputs, times, rng));
     planners
+}
+
+/// Returns the planner that a seed gets from the first named point on, if it gets one.
+pub(super) fn draw_for_points(
+    inputs: &PlanInputs<'_>,
+    storm: Duration,
+    rng: &mut SmallRng,
+) -> Option<Box<dyn Planner>> {
+    let has_faults = !faults_at_points(&weather_at_sites(inputs)).is_empty();
+    let times = StormTimes { onset: Duration::ZERO, scale: storm, storm };
+    (has_faults && rng.percent(AT_POINTS))
+        .then(|| SitePlanner::boxed(inputs, times, SmallRng(rng.below(u64::MAX))))
+}
+
+fn faults_at_points(weather: &Weather) -> Vec<Kind> {
+    let mut kinds = weather.allowed(&[Kind::Crashes, Kind::PowerLosses]);
+    kinds.extend(weather.allows_holds_at_lines().then_some(Kind::Holds));
+    kinds
+}
+
+/// A story that allows crash points also tolerates crashes at sites.
+fn weather_at_sites(inputs: &PlanInputs<'_>) -> Weather {
+    if inputs.weather.has(Kind::CrashPoints) { inputs.weather.crashes() } else { inputs.weather }
 }
 
 /// Returns a fault that leaves room for some appends, but rarely for a compaction.
@@ -85,18 +107,30 @@ impl Planner for SitePlanner {
 }
 
 impl SitePlanner {
+    fn boxed(inputs: &PlanInputs<'_>, times: StormTimes, mut rng: SmallRng) -> Box<dyn Planner> {
+        // A single server recovers without an election, so more faults fit into its storm.
+        let strikes_per_round = if inputs.topology.servers.len() == 1 { 6 } else { 2 } << rng.below(2);
+        let weather = weather_at_sites(inputs);
+        Box::new(SitePlanner { weather, times, strikes_per_round, odds: SiteOdds::default(), rng })
+    }
+
     fn respond(&mut self, event: &Event, view: &StormView<'_>) -> Vec<PlanStep> {
-        let (Action::Changes { operation, .. }, rng) = (&event.action, &mut self.rng) else {
-            return Vec::new();
+        let begin = |kind, lasts, variant| {
+            PlanStep::Begin(Fault::new(kind, FaultTargets::at(view.world, &[event.node]), lasts, variant))
         };
-        let outages = self.weather.allowed(&[Kind::Crashes, Kind::PowerLosses]);
+        let (outages, rng) = (self.weather.allowed(&[Kind::Crashes, Kind::PowerLosses]), &mut self.rng);
+        let Action::Changes { operation, .. } = &event.action else {
+            // At a named point, a stall may have to outlast the timeouts of others.
+            let kind = rng.pick(&faults_at_points(&self.weather));
+            let longest = if kind == Some(Kind::Holds) { self.times.scale / 3 } else { MAX_OUTAGE };
+            return Vec::from_iter(
+                kind.map(|it| begin(it, rng.divide_by_up_to(longest, 64), Fault::NO_DETAILS)),
+            );
+        };
         let mut errors = vec![error_at(*operation)];
         errors.extend(needs_space(*operation).then_some(Kind::FullDisks));
         let Some(kind) = rng.pick(&[outages.clone(), self.weather.allowed(&errors)].concat()) else {
             return Vec::new();
-        };
-        let begin = |kind, lasts, variant| {
-            PlanStep::Begin(Fault::new(kind, FaultTargets::at(view.world, &[event.node]), lasts, variant))
         };
         let lasts = rng.divide_by_up_to(MAX_OUTAGE, 64);
         if kind.restarts() {

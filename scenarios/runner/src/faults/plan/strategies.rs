@@ -2,7 +2,8 @@
 
 use super::GeneralStrategy::{CatchUp, Elections, Episodes, Events, Rotation, Walk};
 use super::{
-    PlanInputs, StormPlan, UnsuitedStrategy, application, general, races, rare, rotation, takeovers, walk,
+    PlanInputs, StormPlan, UnsuitedStrategy, application, general, races, rare, rotation, sites, takeovers,
+    walk,
 };
 use crate::support::{RandomStream, SmallRng};
 use crate::weather::Kind;
@@ -120,7 +121,17 @@ impl StormPlan {
     /// Draws the strategy of a seed, and lets it plan the storm.
     pub(crate) fn draw(inputs: &PlanInputs<'_>) -> Self {
         let rng = &mut SmallRng(RandomStream::Weather("strategy").open(inputs.world).next_u64());
-        if inputs.has_rare_faults { plan_with(named(RARE), inputs, rng) } else { draw_and_plan(inputs, rng) }
+        let plan = if inputs.has_rare_faults {
+            plan_with(named(RARE), inputs, rng)
+        } else {
+            draw_and_plan(inputs, rng)
+        };
+        // A storm with rare faults leaves the servers time to build up state.
+        let is_rare = plan.script.strategies.iter().any(|name| name == RARE);
+        StormPlan {
+            at_points: sites::draw_for_points(inputs, plan.script.lasts, rng).filter(|_| !is_rare),
+            ..plan
+        }
     }
 }
 

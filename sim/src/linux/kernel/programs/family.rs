@@ -9,6 +9,8 @@ use std::time::Duration;
 use libc::pid_t;
 
 use super::output::OutputRecord;
+use crate::engine::executables::AbsentFeature;
+use crate::engine::with_world;
 use crate::linux::kernel::abi::Flags;
 use crate::linux::kernel::failure::{Result, ensure};
 use crate::linux::kernel::file::{File, IN};
@@ -87,6 +89,21 @@ impl Family {
 }
 
 impl Process {
+    /// Records that it has asked for a feature that is not simulated, unless another process was first.
+    pub(crate) fn note_absent(&self, feature: &str) {
+        let program = self.name();
+        with_world(|world| {
+            if world.executables.report.absent.iter().all(|known| known.feature != feature) {
+                let node = world.node_name(self.node).to_owned();
+                world.executables.report.absent.push(AbsentFeature {
+                    node,
+                    program,
+                    feature: feature.to_owned(),
+                });
+            }
+        });
+    }
+
     pub(crate) fn is_linked(&self) -> bool {
         self.family.space.get() == 0
     }

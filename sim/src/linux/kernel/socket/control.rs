@@ -149,11 +149,12 @@ impl Encoded {
 }
 
 impl Delivered {
-    /// Returns the control messages that the options ask for, about a datagram that was sent to `target`.
-    pub(super) fn of_datagram(packet: Packet, target: IpAddr, options: &Options) -> Delivered {
+    /// Returns the control messages that the options ask for, about a datagram that was sent to `target`. `local` is the
+    /// address from which to answer it, which differs if `target` is a group.
+    pub(super) fn of_datagram(packet: Packet, target: IpAddr, local: IpAddr, options: &Options) -> Delivered {
         let mut control = Delivered::default();
         let number = |value: u8| c_int::from(value).to_ne_bytes();
-        let interface = number(if target.is_loopback() { 1 } else { 2 });
+        let interface = number(if local.is_loopback() { 1 } else { 2 });
         if options.is_on(Name::ReceiveInfoV6) {
             let target = match target {
                 IpAddr::V4(ip) => ip.to_ipv6_mapped(),
@@ -162,11 +163,11 @@ impl Delivered {
             control.add(IPPROTO_IPV6, libc::IPV6_PKTINFO, &[&target.octets()[..], &interface].concat());
         }
         if let IpAddr::V4(target) = target {
-            if options.is_on(Name::ReceiveInfo) {
+            if let (IpAddr::V4(local), true) = (local, options.is_on(Name::ReceiveInfo)) {
                 control.add(
                     IPPROTO_IP,
                     libc::IP_PKTINFO,
-                    &[interface, target.octets(), target.octets()].concat(),
+                    &[interface, local.octets(), target.octets()].concat(),
                 );
             }
             if options.is_on(Name::ReceiveTimeToLive) {

@@ -21,6 +21,7 @@ pub(super) struct Interface {
     pub(super) hardware_address: [u8; 6],
     pub(super) mtu: c_int,
     pub(super) ip: IpAddr,
+    second_ip: Option<IpAddr>,
 }
 
 /// Returns the interfaces of the caller's node: loopback, and one with the node's address.
@@ -37,22 +38,24 @@ pub(super) fn interfaces(caller: &Caller<'_>) -> [Interface; 2] {
             hardware_address: [0; 6],
             mtu: 65_536,
             ip: Ipv4Addr::LOCALHOST.into(),
+            second_ip: Some(Ipv6Addr::LOCALHOST.into()),
         },
         Interface {
             index: 2,
             name: "eth0",
-            flags: is_up | libc::IFF_BROADCAST,
+            flags: is_up | libc::IFF_BROADCAST | libc::IFF_MULTICAST,
             hardware: libc::ARPHRD_ETHER,
             hardware_address: [2, 0, a, b, c, d],
             mtu: udp::MTU as c_int,
             ip: with_world(|world| world.nodes[node].ip),
+            second_ip: with_world(|world| world.ipv6_of(caller.process.node)),
         },
     ]
 }
 
 impl Interface {
     pub(super) fn addresses(&self) -> impl Iterator<Item = IpAddr> {
-        [self.ip].into_iter().chain(self.ip.is_loopback().then_some(Ipv6Addr::LOCALHOST.into()))
+        [self.ip].into_iter().chain(self.second_ip)
     }
 
     /// Returns an `ifreq` with this name.
@@ -81,7 +84,7 @@ pub(super) fn control(caller: &Caller<'_>, request: c_int, argument: u64) -> Opt
         libc::SIOCGIFHWADDR => |it| Ok([&it.hardware.to_ne_bytes()[..], &it.hardware_address].concat()),
         libc::SIOCGIFADDR | libc::SIOCGIFDSTADDR => |it| it.address(|ip| ip),
         libc::SIOCGIFNETMASK => |it| it.address(|_| MASK),
-        libc::SIOCGIFBRDADDR => |it| it.address(|_| 0),
+        libc::SIOCGIFBRDADDR => |it| it.address(if it.ip.is_loopback() { |_| 0 } else { |ip| ip | !MASK }),
         libc::SIOCGIFMETRIC | libc::SIOCGIFTXQLEN => |_| Ok(Vec::new()),
         _ => return None,
     };

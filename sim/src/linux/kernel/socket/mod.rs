@@ -7,6 +7,7 @@ pub(crate) mod address;
 pub(super) mod calls;
 mod control;
 mod dns;
+mod groups;
 mod inet;
 mod interfaces;
 mod listing;

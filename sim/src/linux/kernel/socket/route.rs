@@ -38,6 +38,7 @@ const LINK_MTU: u16 = 4;
 const ADDRESS: u16 = 1;
 const LOCAL: u16 = 2;
 const LABEL: u16 = 3;
+const BROADCAST: u16 = 4;
 const PERMANENT: u8 = 0x80;
 
 pub(super) struct Route {
@@ -80,6 +81,11 @@ fn address(interface: &Interface, ip: IpAddr) -> Vec<u8> {
             &index,
             &attribute(ADDRESS, &ip.octets()),
             &attribute(LOCAL, &ip.octets()),
+            &if ip.is_loopback() {
+                Vec::new()
+            } else {
+                attribute(BROADCAST, &[ip.octets()[0], 255, 255, 255])
+            },
             &attribute(LABEL, format!("{}\0", interface.name).as_bytes()),
         ]
         .concat(),

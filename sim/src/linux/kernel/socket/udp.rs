@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::ffi::c_int;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::task::Poll;
 
 use super::address::{self, RawAddress};
@@ -11,10 +11,10 @@ use super::inet::{self, Origin, Path, with_network};
 use super::options::{Name, Options};
 use super::pool::Pool;
 use super::transfer::{Outgoing, Received, Request};
-use super::{Shutdown, dns, event_if};
+use super::{Shutdown, dns, event_if, groups};
 use crate::NodeId;
 use crate::engine::{WorldState, with_world};
-use crate::linux::kernel::failure::{Result, absent, ensure, errno};
+use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::{ERROR, File, IN, OUT};
 use crate::model::network::{Packet, Port, PortKey, Protocol, ReceiveBuffer, Refusal};
 
@@ -35,6 +35,22 @@ pub(super) struct Udp {
     has_sent_within_node: Cell<bool>,
 }
 
+/// Finds the way to a node or a group. A socket that is bound to a group sends like one that is bound to no address.
+fn path_to(
+    world: &mut WorldState,
+    mut origin: Origin,
+    target: SocketAddr,
+    options: &Options,
+) -> Result<Path> {
+    if groups::is_group(world, origin.node, origin.address.ip()) {
+        origin.address.set_ip(Origin::new(origin.node, origin.family).address.ip());
+    }
+    match groups::is_group(world, origin.node, target.ip()) {
+        true => groups::path(world, origin, target, options),
+        false => origin.path(world, target, options),
+    }
+}
+
 impl Udp {
     pub(super) fn new(node: NodeId, family: c_int) -> Udp {
         Udp {
@@ -48,6 +64,10 @@ impl Udp {
 
     fn port<'a>(&self, world: &'a mut WorldState) -> Option<&'a mut Port> {
         world.net.ports.get(self.port.get()?)
+    }
+
+    pub(super) fn node(&self) -> NodeId {
+        self.origin.get().node
     }
 
     pub(super) fn local(&self) -> SocketAddr {
@@ -103,6 +123,8 @@ impl Udp {
             let port = self.port(world)?;
             let buffer = port.buffer.as_mut()?;
             buffer.capacity = options.datagram_buffer();
+            buffer.memberships.clone_from(&options.groups.memberships);
+            buffer.takes_all_groups = options.takes_all_groups();
             buffer.errors = options.queues_errors().then(|| buffer.errors.take().unwrap_or_default());
             let key = port.binding?;
             let binding = world.net.bindings.get(key)?;
@@ -114,7 +136,8 @@ impl Udp {
     pub(super) fn bind(&self, file: &File, raw: &RawAddress, options: &Options) -> Result<()> {
         with_network(|world| {
             let origin = self.origin.get();
-            let requested = origin.to_bind(world, raw, options)?;
+            let group = groups::to_bind(world, origin, raw)?;
+            let requested = group.map_or_else(|| origin.to_bind(world, raw, options), Ok)?;
             ensure(!self.is_bound(), libc::EINVAL)?;
             self.open(world, file, Origin { requested, ..origin }, options)
         })
@@ -136,6 +159,8 @@ impl Udp {
                 used: 0,
                 errors: options.queues_errors().then(Default::default),
                 watch: inet::watch(file),
+                memberships: options.groups.memberships.clone(),
+                takes_all_groups: options.takes_all_groups(),
             };
             port.buffer = Some(Box::new(buffer));
         }
@@ -143,27 +168,19 @@ impl Udp {
     }
 
     /// Decodes a destination. A socket of IPv6 also takes one of IPv4.
-    fn destination(&self, raw: &RawAddress, options: &Options) -> Result<SocketAddr> {
-        let target =
-            raw.inet(if raw.family()? == libc::AF_INET { libc::AF_INET } else { self.origin.get().family })?;
-        if target.ip().is_multicast() {
-            return absent(format!("a datagram to {target} (worlds have no multicast)"), libc::ENETUNREACH);
-        }
-        // To all hosts, or to those in the network of `eth0` or `lo`.
-        if matches!(target.ip(), IpAddr::V4(ip) if matches!(ip.octets(), [255 | 10 | 127, 255, 255, 255])) {
-            ensure(options.is_on(Name::Broadcast), libc::EACCES)?;
-            return absent(format!("a datagram to {target} (worlds have no broadcast)"), libc::ENETUNREACH);
-        }
-        Ok(target)
+    fn destination(&self, raw: &RawAddress) -> Result<SocketAddr> {
+        raw.inet(if raw.family()? == libc::AF_INET { libc::AF_INET } else { self.origin.get().family })
     }
 
     pub(super) fn connect(&self, file: &File, raw: &RawAddress, options: &Options) -> Result<()> {
         with_network(|world| {
             self.open(world, file, self.origin.get(), options)?;
             let origin = self.origin.get();
-            let path = origin.path(world, self.destination(raw, options)?, options)?;
-            self.origin
-                .set(Origin { address: SocketAddr::new(path.source, origin.address.port()), ..origin });
+            let path = path_to(world, origin, self.destination(raw)?, options)?;
+            if origin.address.ip().is_unspecified() {
+                self.origin
+                    .set(Origin { address: SocketAddr::new(path.source, origin.address.port()), ..origin });
+            }
             self.port(world).into_iter().for_each(|port| port.peer = Some(path.target));
             Ok(())
         })?;
@@ -200,7 +217,7 @@ impl Udp {
     /// Finds the way of a new datagram.
     fn path(&self, world: &mut WorldState, message: &Outgoing<'_>, options: &Options) -> Result<Path> {
         let target = match &message.to {
-            Some(raw) => Some(self.destination(raw, options)?),
+            Some(raw) => Some(self.destination(raw)?),
             None => self.port(world).and_then(|port| port.peer),
         };
         let Some(target) = target else { return errno(libc::EDESTADDRREQ) };
@@ -211,7 +228,7 @@ impl Udp {
             world.check_bind(origin.node, source).or(errno(unknown))?;
             origin.address.set_ip(source);
         }
-        origin.path(world, target, options)
+        path_to(world, origin, target, options)
     }
 
     pub(super) fn send(&self, file: &File, message: &Outgoing<'_>, options: &Options) -> Result<usize> {
@@ -241,16 +258,20 @@ impl Udp {
                 return Ok(false);
             }
             self.has_sent_within_node.set(path.peer == Some(node));
+            let packet = self.packet(path, message, options);
+            let bytes = if bytes.is_empty() { message.bytes } else { &bytes };
             // A datagram to an unknown address is lost without an error, as on a real network.
             if let Some(peer) = path.peer {
-                let packet = self.packet(path, message, options);
-                let bytes = if bytes.is_empty() { message.bytes } else { &bytes };
                 match path.target {
                     dns::ADDRESS => dns::serve(world, node, packet, bytes),
                     dns::OF_DOCKER if world.executables.containers.by_node.contains_key(&node) => {
                         dns::serve(world, node, packet, bytes);
                     }
                     _ => world.send_packet(node, peer, packet, bytes),
+                }
+            } else if path.route.to.is_group() {
+                for peer in groups::audience(world, node, path, packet.hops, options) {
+                    world.send_to_member(node, peer, packet, bytes);
                 }
             }
             Ok(true)
@@ -263,12 +284,16 @@ impl Udp {
     }
 
     fn packet(&self, path: Path, message: &Outgoing<'_>, options: &Options) -> Packet {
-        let control = &message.control;
+        let (control, is_multicast) = (&message.control, path.target.ip().is_multicast());
         let (class, hops) = match path.target {
-            SocketAddr::V4(_) => {
-                (control.service.unwrap_or(options.get(Name::Service) as u8), Name::TimeToLive)
-            }
-            SocketAddr::V6(_) => (control.class.unwrap_or(options.get(Name::Class) as u8), Name::Hops),
+            SocketAddr::V4(_) => (
+                control.service.unwrap_or(options.get(Name::Service) as u8),
+                if is_multicast { Name::MulticastTimeToLive } else { Name::TimeToLive },
+            ),
+            SocketAddr::V6(_) => (
+                control.class.unwrap_or(options.get(Name::Class) as u8),
+                if is_multicast { Name::MulticastHops } else { Name::Hops },
+            ),
         };
         let hops = control.hops.unwrap_or(options.get(hops) as u8);
         Packet { route: path.route, source: self.local().port(), target: path.target.port(), class, hops }
@@ -330,8 +355,10 @@ impl Udp {
             world.address_of(sender, packet.route.from, packet.source),
             family,
         );
-        let control =
-            Delivered::of_datagram(packet, world.address_of(node, packet.route.to, 0).ip(), options);
+        let own = |host| world.address_of(node, host, 0).ip();
+        let target = own(packet.route.to);
+        let local = if packet.route.to.is_group() { own(packet.route.from.source()) } else { target };
+        let control = Delivered::of_datagram(packet, target, local, options);
         Some(Received { cut: length - bytes.len(), bytes, from, control, is_final: true })
     }
 }

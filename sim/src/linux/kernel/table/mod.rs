@@ -109,9 +109,6 @@ impl Caller<'_> {
                 row.call
             )),
             Support::Optional(number) => errno(number),
-            Support::Absent(_) if is_linked => {
-                refuse(format!("the system call {}: it is not simulated.{}", row.call, row.note))
-            }
             Support::Absent(number) => absent(format!("the system call {}", row.call), number),
         }
     }

@@ -12,6 +12,7 @@ pub(super) struct Row {
     pub(super) support: Support,
     pub(super) arguments: usize,
     /// What differs from Linux, or why the call is unsupported. The reference page shows it.
+    #[cfg_attr(not(test), expect(dead_code, reason = "a test writes that page"))]
     pub(super) note: &'static str,
 }
 

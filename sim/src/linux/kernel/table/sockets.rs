@@ -17,7 +17,7 @@ calls! { |sys|
     Full getsockname(fd, address, length) => calls::getsockname(sys, fd, address, length);
     Full getpeername(fd, address, length) => calls::getpeername(sys, fd, address, length);
     Full shutdown(fd, how) => calls::shutdown(sys, fd, how);
-    /// Urgent data, TCP Fast Open, multicast and broadcast are unsupported, also in the other calls that send and receive.
+    /// Urgent data and TCP Fast Open are unsupported, also in the other calls that send and receive.
     Partial sendto(fd, from, count, flags, address, length) =>
         messages::sendto(sys, fd, Buffer::new(from, count), flags, address, length).await;
     Full recvfrom(fd, to, count, flags, address, length) =>

@@ -86,6 +86,13 @@ pub(super) unsafe fn wait(data: ThreadData, call: impl FnOnce() -> Option<c_long
     let lock = || unsafe { data.lock() };
     let Some(first) = lock() else { return call() };
     let thread = thread::current();
+    // A thread can be preempted after it has joined the queue of a condition variable, as it releases the mutex. If the word
+    // says that no thread waits, other code has tried to wake it meanwhile.
+    if thread.points.was_held.take() && first.word == 0 {
+        // SAFETY: the thread is in its call.
+        unsafe { unpark(data) };
+        return Some(-c_long::from(libc::EAGAIN));
+    }
     let parked = &LINKED.parked;
     answer_at_once(|| parked.0.borrow_mut().push(Waiter { thread, data, word: first.word }));
     CONTEXT.with(|context| context.wake_missed.set(Some(wake_missed)));

@@ -46,6 +46,8 @@ pub(super) struct Points {
     pub(super) call: Cell<Option<c_long>>,
     /// Whether it could continue, but waits at a point or for its turn.
     is_held: Cell<bool>,
+    /// Whether it has been held since it last waited in `parking_lot`.
+    pub(super) was_held: Cell<bool>,
     /// The points that are left, while it runs on.
     run_on: Cell<Option<u32>>,
     /// The runtime within which it was created, if that has several workers. It ends with the thread's turns.
@@ -167,6 +169,7 @@ impl Thread {
     fn while_held(&self, wait: impl FnOnce()) {
         let held = &LINKED.preemption.held;
         self.points.is_held.set(true);
+        self.points.was_held.set(true);
         held.update(|count| count + 1);
         wait();
         self.release_hold();

@@ -45,6 +45,8 @@ pub(in crate::linux::linked) struct Inheritance {
     pub(in crate::linux::linked) fresh: Vec<&'static Variable>,
     /// All processes use those of the test.
     pub(in crate::linux::linked) shared: Vec<&'static Variable>,
+    /// The table of the crate `fail`, unless the test has used it already.
+    pub(in crate::linux::linked) failpoints: Option<&'static Variable>,
 }
 
 /// A variable that no longer has its first value.
@@ -97,6 +99,10 @@ impl Inheritance {
         Inheritance {
             fresh: changed.iter().filter(|it| is_fresh(it)).map(|it| it.variable).collect(),
             shared: shared.into_iter().chain(variables().iter().filter(|it| counts_threads(it))).collect(),
+            failpoints: variables()
+                .iter()
+                .find(|it| &*it.name == "fail::REGISTRY")
+                .filter(|it| Changed::of(it).is_none()),
         }
     }
 

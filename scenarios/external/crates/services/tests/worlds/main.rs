@@ -6,7 +6,10 @@
 #[cfg(feature = "all")]
 mod bank;
 #[cfg(feature = "all")]
+mod encrypted;
+#[cfg(feature = "all")]
 mod faults;
+mod gossip;
 mod guide;
 #[cfg(feature = "all")]
 mod health;

@@ -211,7 +211,7 @@ impl FaultControl {
             self.evidence.note(Remark::StrategyUnsuited { wanted, need, got });
         }
         let injector = self.injector(topology.clone());
-        Box::pin(async move { injector.storm(&plan.script, plan.planners, weather).await })
+        Box::pin(injector.storm(plan, weather))
     }
 
     fn end_storm(&self) {

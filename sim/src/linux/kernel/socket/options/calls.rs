@@ -52,7 +52,7 @@ pub(in crate::linux::kernel) fn set(
     let unknown_level = if socket.family == libc::AF_UNIX { libc::EOPNOTSUPP } else { libc::ENOPROTOOPT };
     ensure(socket.has_level(level), unknown_level)?;
     // No option that is simulated is longer.
-    let bytes = caller.memory.bytes(value, length.min(16) as usize)?;
+    let bytes = caller.memory.bytes(value, length.min(20) as usize)?;
     if let (SOL_SOCKET, libc::SO_SNDBUFFORCE | libc::SO_RCVBUFFORCE, Some(size)) =
         (level, name, from_bytes::<c_int>(&bytes))
     {
@@ -98,6 +98,8 @@ impl Socket {
                 return Ok(Vec::new());
             }
             (IPPROTO_IP, libc::IP_MTU, Protocol::Tcp(tcp)) => tcp.peer().map(|_| udp::MTU as c_int)?,
+            (IPPROTO_IP, libc::IP_MULTICAST_IF, _) => return Ok(options.groups.source.to_vec()),
+            (IPPROTO_IPV6, libc::IPV6_MULTICAST_IF, _) => options.groups.interface[1],
             (SOL_SOCKET, libc::SO_ERROR, Protocol::Route(_)) => 0,
             (SOL_SOCKET, libc::SO_TYPE, _) => self.kind,
             (SOL_SOCKET, libc::SO_DOMAIN, _) => self.family,
@@ -167,6 +169,14 @@ impl Socket {
                 | libc::SO_ACCEPTCONN
                 | libc::SO_SNDLOWAT,
             ) => return errno(libc::ENOPROTOOPT),
+            (IPPROTO_IP, libc::IP_ADD_MEMBERSHIP | libc::IP_DROP_MEMBERSHIP | libc::IP_MULTICAST_IF)
+            | (
+                IPPROTO_IPV6,
+                libc::IPV6_ADD_MEMBERSHIP | libc::IPV6_DROP_MEMBERSHIP | libc::IPV6_MULTICAST_IF,
+            ) => {
+                let Protocol::Udp(udp) = &self.protocol else { return errno(libc::EPROTO) };
+                self.options.borrow_mut().groups.set(udp.node(), level, number, bytes)?;
+            }
             // As on a Linux without other algorithms.
             (IPPROTO_TCP, libc::TCP_CONGESTION) => {
                 ensure(bytes.split(|&byte| byte == 0).next() == Some(b"reno"), libc::ENOENT)?

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::ffi::c_int;
 use std::time::Duration;
 
+use super::groups::Groups;
 use super::{Protocol, Socket};
 use crate::model::network::Reuse;
 use crate::model::network::tcp::{Keepalive, Settings};
@@ -25,6 +26,7 @@ pub(super) struct Options {
     pub(super) send_timeout: Option<Duration>,
     lingers: bool,
     linger_seconds: c_int,
+    pub(super) groups: Groups,
 }
 
 impl Options {
@@ -50,6 +52,10 @@ impl Options {
 
     pub(super) fn queues_errors(&self) -> bool {
         self.is_on(Name::ReceiveErrors) || self.is_on(Name::ReceiveErrorsV6)
+    }
+
+    pub(super) fn takes_all_groups(&self) -> [bool; 2] {
+        [Name::MulticastAll, Name::MulticastAllV6].map(|name| self.is_on(name))
     }
 
     pub(super) fn reuse(&self) -> Reuse {

@@ -18,8 +18,6 @@ pub(in crate::linux::kernel::socket) enum Name {
     Priority,
     /// Concerns urgent data, which nothing can send.
     InlineUrgent,
-    /// `SO_BROADCAST` is accepted because Go sets it on every UDP socket (old versions on TCP
-    /// sockets too). Sending a broadcast is unsupported.
     Broadcast,
     NoDelay,
     Cork,
@@ -52,8 +50,6 @@ pub(in crate::linux::kernel::socket) enum Name {
     PassCredentials,
     ReceiveErrors,
     ReceiveErrorsV6,
-    /// The multicast options are accepted because Java sets some of them on every UDP socket.
-    /// Multicast itself is unsupported.
     MulticastTimeToLive,
     MulticastLoop,
     MulticastAll,
@@ -195,13 +191,6 @@ pub(super) fn absent_option<T>(level: c_int, number: c_int) -> Result<T> {
     macro_rules! name_among {
         ($($name:ident),+) => { [$((libc::$name, stringify!($name))),+].iter().find(|it| it.0 == number).map(|it| it.1) };
     }
-    if matches!(
-        (level, number),
-        (IPPROTO_IP, libc::IP_ADD_MEMBERSHIP) | (IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP)
-    ) {
-        // As on a machine none of whose interfaces has multicast.
-        return absent("joining a group (worlds have no multicast)", libc::ENODEV);
-    }
     let name = match level {
         SOL_SOCKET => name_among!(
             SO_ATTACH_FILTER,
@@ -217,8 +206,8 @@ pub(super) fn absent_option<T>(level: c_int, number: c_int) -> Result<T> {
             SO_TIMESTAMPING,
             SO_TIMESTAMPNS
         ),
-        IPPROTO_IP => name_among!(IP_HDRINCL, IP_OPTIONS, IP_MULTICAST_IF, IP_TRANSPARENT),
-        IPPROTO_IPV6 => name_among!(IPV6_MULTICAST_IF, IPV6_TRANSPARENT),
+        IPPROTO_IP => name_among!(IP_HDRINCL, IP_OPTIONS, IP_ADD_SOURCE_MEMBERSHIP, IP_TRANSPARENT),
+        IPPROTO_IPV6 => name_among!(IPV6_TRANSPARENT),
         IPPROTO_TCP => name_among!(TCP_INQ, TCP_LINGER2, TCP_MAXSEG, TCP_MD5SIG, TCP_ULP, TCP_WINDOW_CLAMP),
         _ => None,
     };

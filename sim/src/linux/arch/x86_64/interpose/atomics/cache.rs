@@ -15,18 +15,20 @@ use crate::linux::fork::executable::load_address;
 type Key = [[u8; 8]; 5];
 
 /// Returns what `search` finds, or has found for this program before. No other thread may run.
-pub(super) fn stored(search: impl FnOnce() -> Option<Patches>) -> Option<Patches> {
+pub(super) fn stored(search: impl Fn() -> Option<Patches>) -> Option<Patches> {
     let program = std::fs::metadata("/proc/self/exe").ok()?;
     let (changed, nanos) = (program.ctime().cast_unsigned(), program.ctime_nsec().cast_unsigned());
     let key: Key =
         [program.ino(), program.len(), changed, nanos, load_address() as u64].map(u64::to_ne_bytes);
-    let file = next_to_program().or_else(in_memory)?;
-    // Workers start at the same time. The first one searches, and the others wait for it.
-    _ = file.lock();
-    if !has_key(&file, &key) {
-        in_child(|| write(&file, &key, &search()?).ok());
-    }
-    has_key(&file, &key).then(|| read(&file))?
+    let through = |file: File| {
+        // Workers start at the same time. The first one searches, and the others wait for it.
+        file.lock().ok()?;
+        if !has_key(&file, &key) {
+            in_child(|| write(&file, &key, &search()?).ok());
+        }
+        has_key(&file, &key).then(|| read(&file))?
+    };
+    next_to_program().and_then(through).or_else(|| through(in_memory()?))
 }
 
 /// Opens the file of a test in Cargo's folder of builds, with which `cargo clean` removes it.
@@ -61,7 +63,7 @@ fn write(file: &File, key: &Key, patches: &Patches) -> io::Result<()> {
 fn read(file: &File) -> Option<Patches> {
     let mut bytes = vec![0; file.metadata().ok()?.len() as usize];
     file.read_exact_at(&mut bytes, 0).ok()?;
-    postcard::from_bytes(&bytes[size_of::<Key>()..]).ok()
+    postcard::from_bytes(bytes.get(size_of::<Key>()..)?).ok()
 }
 
 /// Calls `work` in a copy of this process, and waits for its end.

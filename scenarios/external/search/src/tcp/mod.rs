@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_harness::sim::{self, NodeId};
 use stormglass_harness::{Stage, Story};
 
-#[path = "../../../../sim/benches/tcp/tests"]
+#[path = "../../../../../sim/benches/tcp/tests"]
 mod native {
     use stormglass_harness::sim::net::{TcpListener, TcpStream};
     use stormglass_harness::sim::task::spawn;
@@ -16,7 +16,7 @@ mod native {
     pub(super) mod mirror;
 }
 
-#[path = "../../../../sim/benches/tcp/tests"]
+#[path = "../../../../../sim/benches/tcp/tests"]
 mod linked {
     use tokio::net::{TcpListener, TcpStream};
     use tokio::spawn;
