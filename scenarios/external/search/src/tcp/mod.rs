@@ -36,7 +36,9 @@ pub(crate) fn stories() -> [Story; 2] {
         let start = |id| stage.world().process(&format!("n{id}"), move || linked::mirror::serve(id));
         partition(&stage, [1, 2, 3].map(start), linked::mirror::client).await;
     };
+    // The clients count on their timeouts not to expire without the partition.
     [Story::new("tcp/native", CLAIM, native), Story::new("tcp/linked", CLAIM, linked)]
+        .map(Story::requires_fair_schedule)
 }
 
 /// Starts three clients, and cuts the primary off from one backup for a while.
