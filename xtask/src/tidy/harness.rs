@@ -11,7 +11,7 @@ use super::tree::{File, Tree};
 const SOURCES: [&str; 2] = ["scenarios/runner/src/", "scenarios/harness/src/"];
 
 /// The most lines that the Rust files in [`SOURCES`] may have together. Lower it when you delete code.
-const MAX_LINES: usize = 81_041;
+const MAX_LINES: usize = 81_044;
 
 /// A file that is compiled instead of another one, and defines the same types.
 const ALTERNATIVE: &str = "support/os/windows.rs";

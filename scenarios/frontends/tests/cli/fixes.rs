@@ -213,8 +213,8 @@ fn a_rust_finding_loses_the_rate_of_another_revision() {
         });
         call(folder.path(), REPLAY)
     };
-    replay(10, Some(8)).code(0).stdout("it failed in 8 of 8 before");
-    replay(10, Some(7)).code(3).stdout("--tries N accepts");
+    replay(10, Some(9)).code(0).stdout("it failed in 8 of 8 before");
+    replay(10, Some(8)).code(3).stdout("--tries N accepts");
     replay(9, None).code(3).stdout("--tries N accepts");
     call(folder.path(), &format!("{REPLAY} --tries 0")).code(3).stderr("simulates other runs");
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures::future::{Either, select};
 use stormglass_sim::time::timeout;
-use stormglass_sim::{NodeId, World};
+use stormglass_sim::{NodeId, World, guard};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
@@ -317,7 +317,10 @@ impl<H: Send + Sync + 'static> Embedded<H> {
         let job: LibraryCall<H> = Box::new(move |handle| {
             let cancelled = if is_cancellable { Either::Left(cancelled) } else { Either::Right(pending()) };
             let call = pin!(function(handle, argument));
-            if let Either::Left((result, _)) = Handle::current().block_on(select(call, cancelled)) {
+            // A preempted thread runs on briefly while its node crashes, and then gets errors that no living one would.
+            if let Either::Left((result, _)) = Handle::current().block_on(select(call, cancelled))
+                && guard::unguarded(|| World::of_this_thread().is_up(node))
+            {
                 _ = sender.send(result);
             }
         });

@@ -142,8 +142,12 @@ unsafe fn system_call(call: &Call) -> Option<c_long> {
     // SAFETY: the pointers in the call are valid for it, as this function requires.
     let enter = || unsafe { enter_kernel(call) };
     let result = match ThreadData::of(call) {
-        // SAFETY: the data comes from this call.
-        Some(data) => unsafe { parked::wait(data, enter) },
+        Some(data) => {
+            // A wake-up would be lost if the thread were held after it has been listed as waiting.
+            answer_at_once(|| thread::current().await_turn(Some(call)));
+            // SAFETY: the data comes from this call.
+            unsafe { parked::wait(data, enter) }
+        }
         None => enter(),
     };
     if is_futex_wake(call) && result.is_some_and(|woken| woken > 0) {
