@@ -84,7 +84,7 @@ fn with_implied_flavor(settings: TokenStream, function: &TokenStream, kind: &str
     implied
 }
 
-/// Lists the tokens, with `(` before the content of parentheses.
+/// Appends the text of all nested tokens to `words`. The call `f(x)` gives `f`, `(` and `x`, so that calls can be found.
 fn flatten(tokens: TokenStream, words: &mut Vec<String>) {
     for token in tokens {
         if let TokenTree::Group(group) = token {

@@ -72,8 +72,8 @@ fn a_test_that_catches_a_panic_is_told_the_argument() {
         .has(101, &["the argument `supervised_panics"]);
 }
 
-/// Gives up a call after `patience`, and then takes its late reply for that of the next.
-async fn call_ten_times(patience: Duration) {
+/// Gives up a call after `limit`, and then takes its late reply for that of the next.
+async fn call_ten_times(limit: Duration) {
     let ((requests, mut inbox), (outbox, mut replies)) =
         (mpsc::unbounded_channel(), mpsc::unbounded_channel());
     tokio::spawn(async move {
@@ -83,7 +83,7 @@ async fn call_ten_times(patience: Duration) {
     });
     for number in 0..10 {
         requests.send(number).unwrap();
-        if let Ok(reply) = timeout(patience, replies.recv()).await {
+        if let Ok(reply) = timeout(limit, replies.recv()).await {
             assert_eq!(reply, Some(number), "the reply to an earlier call");
         }
     }

@@ -45,7 +45,7 @@ pub enum Action {
     },
 }
 
-/// The target of the log messages that mark a named point. A subscriber prints it before the message, which is the name.
+/// A log message with this target marks a named point, and its text is the name. It prints as `stormglass::point: commit`.
 pub(crate) const POINT: &str = "stormglass::point";
 
 impl Action {

@@ -1,4 +1,4 @@
-//! Groups the failed runs of `exec` by failure, and saves one finding for each failure, with and without `--faults`.
+//! Saves one finding for each distinct failure that `exec` has found, whether or not it ran with `--faults`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Datagrams that need the table of bindings: those with loopback addresses or options, those to a group, and "port unreachable".
+//! Delivers the datagrams whose socket must be looked up by address: loopback, multicast and broadcast ones, and those with
+//! options. It also answers a datagram to a closed port with "port unreachable".
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::task::Waker;

@@ -54,7 +54,7 @@ impl FailedRun {
         Ok(self.message(seed, &lines))
     }
 
-    /// Returns the file in which the corpus keeps this failure of this test already.
+    /// Returns the path of a finding in the corpus that belongs to this test and has the same failure id.
     fn earlier_finding(&self, settings: &Settings) -> Option<PathBuf> {
         let id = |run: &RunResult| run.failures.first().map(|failure| failure.id());
         let is_same = |saved: SavedRun| {

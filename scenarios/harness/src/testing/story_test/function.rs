@@ -16,7 +16,7 @@ const NODE: &str = "main";
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ProcessSettings {
     pub(super) is_native: bool,
-    /// The runtime that the test has asked for.
+    /// The tokio runtime that `flavor` or `start_paused` selects. `None` gives the default, which has several threads.
     pub(super) runtime: Option<Runtime>,
     pub(super) max_delay: Duration,
 }

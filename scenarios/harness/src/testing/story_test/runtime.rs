@@ -23,7 +23,7 @@ const ALTERNATIVES: [(Runtime, &str); 3] = [
     (Runtime::Paused, "start_paused = true"),
 ];
 
-/// The same for allowing the panics that the test catches.
+/// The stream by which an experiment allows all panics that the test catches. No seed does so.
 const SUPERVISION: &str = "supervision";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -104,7 +104,7 @@ pub(super) fn run(story: &StoryDefinition, settings: &Settings) -> Result<TestRe
     Ok(why_undecided(&result).map_or(TestResult::Holds, TestResult::Undecided))
 }
 
-/// Prints what the nodes of a run have printed and done, where the test runner captures it.
+/// Repeats a run and prints its log. This uses `println!`, so that `cargo test` shows the log only on request.
 fn print_log(recipe: Recipe, settings: &Settings) -> Result<(), CommandError> {
     if let (outcome, Some(trace)) = repeat_with_trace(recipe, settings.limits)? {
         let log = HtmlReport { trace: &trace, ..HtmlReport::of(&outcome) }

@@ -188,7 +188,7 @@ impl Settings {
         self.workers(count)
     }
 
-    /// The argument `name` of `tokio::test`, and its `crate`, which the attribute renames. Neither changes what a test does.
+    /// Accepts and ignores the arguments `name` and `crate` of `tokio::test`. The attribute passes both to this method.
     pub fn name(self, _ignored: &str) -> Settings {
         self
     }

@@ -92,7 +92,7 @@ pub(crate) struct StormPlan {
     /// The record that replays the storm. It has the length and the rates, and the injector adds the steps.
     pub(crate) script: Script,
     pub(crate) planners: Vec<Box<dyn Planner>>,
-    /// A further planner, which begins when a server reaches a named point. So it changes no run that has none.
+    /// The planner for named points. It starts only when a server first reaches one, so that other runs stay the same.
     pub(crate) at_points: Option<Box<dyn Planner>>,
     pub(crate) remark: Option<UnsuitedStrategy>,
 }

@@ -52,7 +52,7 @@ pub(super) fn draw(inputs: &PlanInputs<'_>, times: StormTimes, percent: u64) -> 
     planners
 }
 
-/// Returns the planner that a seed gets from the first named point on, if it gets one.
+/// Draws whether this seed aims faults at named points, and returns the planner that does so.
 pub(super) fn draw_for_points(
     inputs: &PlanInputs<'_>,
     storm: Duration,
@@ -70,7 +70,7 @@ fn faults_at_points(weather: &Weather) -> Vec<Kind> {
     kinds
 }
 
-/// A story that allows crash points also tolerates crashes at sites.
+/// Returns the faults that may strike at a site. `CrashPoints` permits a crash there, even if the story has no other crashes.
 fn weather_at_sites(inputs: &PlanInputs<'_>) -> Weather {
     if inputs.weather.has(Kind::CrashPoints) { inputs.weather.crashes() } else { inputs.weather }
 }

@@ -1,4 +1,4 @@
-//! Keeps the result of the search for points in a file, so that the workers of all tests of a program search once.
+//! Caches the preemption points of a test binary in a file. Otherwise every worker would search its machine code again.
 //!
 //! A process of its own searches, and this one only reads the file. So the heap, and with it the addresses that a seed
 //! sees, is the same whether or not the file was there.
